@@ -29,6 +29,7 @@ export { checkResultOf, type RunningCheck, runCheck } from './health/check.js';
 export { type Check, checkSchema, checkTargetShape } from './health/check-schema.js';
 export { ResponseError } from './health/network-check.js';
 export {
+  serviceLimit,
   serviceStatusSchema,
   servicesQuery,
   warningsQuery,
@@ -146,6 +147,7 @@ export {
   after,
   byCodePoint,
   createMutex,
+  decodeText,
   distanceNanoseconds,
   docsLink,
   errorCode,
@@ -161,10 +163,14 @@ export {
   parseNetwork,
   pause,
   plural,
+  readAtMost,
   readJson,
+  readTextFile,
   shortList,
   syncDir,
   systemErrorText,
+  type TextCheck,
+  TextError,
   type Timer,
   tserfVersion,
   unlessMissing,

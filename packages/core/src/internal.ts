@@ -80,6 +80,7 @@ export {
   throwIfAborted,
 } from './common/operation.js';
 export { printable } from './common/printable.js';
+export { readAtMost } from './common/read-at-most.js';
 export { readJson } from './common/read-json.js';
 export { docsLink, publishedRelease } from './common/release.js';
 export { remedyOf, textWithRemedy, withRemedy } from './common/remedy.js';
@@ -89,6 +90,13 @@ export { Semaphore } from './common/semaphore.js';
 export { wireEvent, wireMember } from './common/serf-records.js';
 export { shellPath, shellWord } from './common/shell-word.js';
 export { syncDir, syncDirSync } from './common/sync-dir.js';
+export {
+  decodeText,
+  encodingProblem,
+  readTextFile,
+  type TextCheck,
+  TextError,
+} from './common/text.js';
 export {
   abortable,
   after,

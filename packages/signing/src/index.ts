@@ -28,7 +28,14 @@ export {
 export { payloadHash, unwrapPayload, wrapPayload } from './commands/signed-payload.js';
 export { newTickets, ticketRefusal } from './commands/tickets.js';
 export { Ed25519Key } from './ssh/ed25519-key.js';
-export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
+export {
+  fingerprintOf,
+  isSignedBy,
+  readKey,
+  readKeyLine,
+  rfc4716Problem,
+  type SshKey,
+} from './ssh/key.js';
 export { parsePrivateKey } from './ssh/private-key.js';
 export { sshStrings } from './ssh/reader.js';
 export { readSignature, signatureWithKey } from './ssh/signature.js';
@@ -42,7 +49,13 @@ export {
   withPrecondition,
   withStamp,
 } from './trust/stamp.js';
-export { isTrustFiles, parseTrust, readTrustFiles, type TrustFiles } from './trust/trust-files.js';
+export {
+  isTrustFiles,
+  parseTrust,
+  readTrustFiles,
+  type TrustFiles,
+  trustSizeProblem,
+} from './trust/trust-files.js';
 export {
   checkKey,
   requireLasting,

@@ -1,8 +1,14 @@
 import { createReadStream } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { buffer } from 'node:stream/consumers';
-import { byCodePoint, errorCode, systemErrorText } from '@tserf/core/internal';
+import {
+  byCodePoint,
+  decodeText,
+  errorCode,
+  readAtMost,
+  systemErrorText,
+  TextError,
+} from '@tserf/core/internal';
 import { ConfigError } from './config-error.js';
 import type { Layer } from './origin.js';
 import { placeText } from './origin.js';
@@ -10,7 +16,7 @@ import type { SettingPath } from './setting.js';
 import { type Position, type Problem, SourceSyntaxError, type SourceValue } from './source-tree.js';
 
 /** Larger than any real configuration, but small enough to read quickly at startup. */
-const sizeLimitBytes = 4 * 1024 * 1024;
+export const configLimitBytes = 4 * 1024 * 1024;
 
 /**
  * `.tmp-ID.NAME` is a temporary copy of `NAME` that a tool validates and then renames. The copy
@@ -21,6 +27,9 @@ export const temporaryPrefix = /^\.tmp-[^.]+\./;
 
 /** npm creates these when a plugin is installed next to the configuration. */
 const npmFiles = ['package.json', 'package-lock.json'];
+
+/** The metadata that macOS writes beside a file, and the lock files of Emacs. */
+const editorFiles = /^\.[_#]/;
 
 /** Describes the contents of an application's configuration files. */
 export interface ConfigFormat<Settings extends object> {
@@ -62,7 +71,7 @@ export interface ReadFile<Settings extends object> {
  *
  * A file that is listed explicitly may have any name. In a directory, only `.json`, `.yaml` and
  * `.yml` files are read, sorted bytewise by name. Files that a setting refers to (such as the
- * keyring), the JSON Schema, npm's files and temporary copies are skipped.
+ * keyring), the JSON Schema, npm's and editors' files, and temporary copies are skipped.
  */
 export async function readConfigFiles<Settings extends object>(
   paths: readonly string[],
@@ -111,11 +120,20 @@ async function configFilesAt(path: string): Promise<string[]> {
   if (!found.isDirectory()) return [path];
   const entries = await reading(path, () => readdir(path, { withFileTypes: true }));
   return entries
-    .filter((entry) => !entry.isDirectory() && /(?<!\.schema)\.(json|yaml|yml)$/.test(entry.name))
+    .filter((entry) => !entry.isDirectory() && isConfigFileName(entry.name))
     .map((entry) => entry.name)
-    .filter((name) => !temporaryPrefix.test(name) && !npmFiles.includes(name))
     .sort(byCodePoint)
     .map((name) => join(path, name));
+}
+
+/** Whether the agent reads a file of this name in a configuration directory. Serf skips `.JSON`. */
+function isConfigFileName(name: string): boolean {
+  if (temporaryPrefix.test(name) || editorFiles.test(name) || npmFiles.includes(name)) return false;
+  return !/\.schema\.\w+$/.test(name) && (name.endsWith('.json') || isYamlPath(name));
+}
+
+function isYamlPath(path: string): boolean {
+  return /\.ya?ml$/i.test(path);
 }
 
 /**
@@ -128,9 +146,10 @@ async function readConfigFile<Settings extends object>(
   path: string,
   format: ConfigFormat<Settings>,
 ): Promise<Pick<ReadFile<Settings>, 'layer' | 'error'>> {
-  const text = await textOf(path);
-  const isYaml = /\.ya?ml$/.test(path);
+  const bytes = await bytesOf(path);
+  const isYaml = isYamlPath(path);
   try {
+    const text = decodeText(bytes, isYaml ? 'all-but-comments' : 'all');
     const { settings, root, find, problems } = await format.decode(text, { path, isYaml });
     return {
       layer: {
@@ -141,6 +160,10 @@ async function readConfigFile<Settings extends object>(
       error: problems.length === 0 ? undefined : badFile(path, problems),
     };
   } catch (error) {
+    if (error instanceof TextError)
+      throw badFile(path, [
+        { at: { line: error.line, column: 1 }, text: `the line ${error.problem}` },
+      ]);
     if (!(error instanceof SourceSyntaxError)) throw error;
     throw badFile(path, [{ at: error.at, text: error.message }], error);
   }
@@ -156,18 +179,11 @@ function badFile(path: string, problems: readonly Problem[], cause?: Error): Con
   });
 }
 
-async function textOf(path: string): Promise<string> {
-  // Read as a stream, because a pipe or a device has no size and may never end.
-  const bytes = await reading(path, () => buffer(createReadStream(path, { end: sizeLimitBytes })));
-  if (bytes.length > sizeLimitBytes) {
-    throw new ConfigError(
-      'UNREADABLE_FILE',
-      `Error reading '${path}': larger than ${sizeLimitBytes} bytes`,
-    );
-  }
-  // Windows editors may write UTF-16 or a byte order mark. The decoder strips the latter.
-  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  return new TextDecoder(isUtf16 ? 'utf-16le' : 'utf-8').decode(bytes);
+async function bytesOf(path: string): Promise<Buffer> {
+  const bytes = await reading(path, () => readAtMost(createReadStream(path), configLimitBytes));
+  if (bytes !== undefined) return bytes;
+  const message = `Error reading '${path}': larger than ${configLimitBytes} bytes`;
+  throw new ConfigError('UNREADABLE_FILE', message);
 }
 
 async function reading<T>(path: string, read: () => Promise<T>): Promise<T> {

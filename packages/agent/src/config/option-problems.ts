@@ -4,6 +4,7 @@ import { nearestWord } from '@tserf/core/internal';
 import type { z } from 'zod';
 import { kindOf, typeText } from './issue-text.js';
 import { valueAt } from './layers.js';
+import { formsIn, formsOf } from './schema-shape.js';
 
 interface OptionProblem {
   readonly message: string;
@@ -41,28 +42,9 @@ export function optionProblems(
   return [...unknown, ...others.filter(({ path }) => !isMisspelled(path))];
 }
 
-/** The parts of a Zod schema's definition that lead to other schemas. */
-interface Definition {
-  readonly shape?: Readonly<Record<string, object>>;
-  readonly valueType?: object;
-  readonly element?: object;
-  readonly innerType?: object;
-  readonly in?: object;
-  readonly out?: object;
-  readonly options?: readonly object[];
-}
-
 /** Returns the keys that a Zod schema allows in the object at `path`. */
-function keysAt(schema: object | undefined, path: readonly string[]): string[] {
-  // A wrapper around a Zod schema has no `def`, and exposes `shape` directly.
-  const def: Definition =
-    (schema as { readonly def?: Definition } | undefined)?.def ?? schema ?? {};
-  const { shape, valueType, element, innerType, options = [] } = def;
-  const wrapped = [innerType, def.in, def.out, ...options].filter((each) => each !== undefined);
-  if (wrapped.length > 0) return wrapped.flatMap((each) => keysAt(each, path));
-  const [key, ...rest] = path;
-  if (key === undefined) return Object.keys(shape ?? {});
-  return keysAt(shape?.[key] ?? valueType ?? element, rest);
+function keysAt(schema: object, path: readonly string[]): string[] {
+  return path.reduce(formsIn, formsOf(schema)).flatMap(({ shape = {} }) => Object.keys(shape));
 }
 
 /** Rewrites Zod's type errors, which are aimed at programmers. Other messages are kept. */

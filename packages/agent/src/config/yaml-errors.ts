@@ -51,6 +51,19 @@ export function describeYamlError(
   return fail('expected KEY: VALUE');
 }
 
+export const noBreakAdvice =
+  'replace the no-break spaces, which come from copying a web page, with ordinary ones';
+
+/** Finds a no-break space where YAML needs a space. It then causes errors that say something else. */
+export function noBreakSpaceIn(text: string): SourceSyntaxError | undefined {
+  for (const [index, line] of text.split('\n').entries()) {
+    const start = /^ *(-|(- )?[\w.$-]+:)?\u00a0/.exec(line)?.[0];
+    if (start)
+      return new SourceSyntaxError(noBreakAdvice, { line: index + 1, column: start.length });
+  }
+  return undefined;
+}
+
 /** Matches an opening quote that is not closed on the same line. */
 const openQuote = /^((?:.*?[\s[{,])?)(["'])(?:(?!\2).)*$/;
 

@@ -11,6 +11,7 @@ import {
   type Scalar,
   type SchemaOptions,
 } from 'yaml';
+import { readJsonSource } from './json-source.js';
 import {
   depthLimit,
   type Position,
@@ -18,7 +19,14 @@ import {
   SourceSyntaxError,
   type SourceValue,
 } from './source-tree.js';
-import { describeYamlError, quoted, quoteIt, separatorProblem } from './yaml-errors.js';
+import {
+  describeYamlError,
+  noBreakAdvice,
+  noBreakSpaceIn,
+  quoted,
+  quoteIt,
+  separatorProblem,
+} from './yaml-errors.js';
 
 interface SourceOptions {
   readonly isYaml: boolean;
@@ -26,18 +34,25 @@ interface SourceOptions {
   readonly knownKeys?: ReadonlySet<string>;
 }
 
-/**
- * Parses one YAML 1.2 document. Aliases, anchors and tags are rejected because they are usually
- * unquoted strings, such as `rpc_auth: *s3cret`. `%YAML 1.1`, in which `on` is true and `010` is
- * eight, is also rejected.
- *
- * JSON is parsed as YAML, but with Serf's leniency: the last duplicate key wins, and anything after
- * the first value is ignored.
- */
+/** @throws {SourceSyntaxError} */
 export function readSource(
   text: string,
   { isYaml, knownKeys = new Set() }: SourceOptions,
 ): SourceValue {
+  if (!isYaml) return readJsonSource(text);
+  try {
+    return readYaml(text, knownKeys);
+  } catch (error) {
+    throw error instanceof SourceSyntaxError ? (noBreakSpaceIn(text) ?? error) : error;
+  }
+}
+
+/**
+ * Parses one YAML 1.2 document. Aliases, anchors and tags are rejected because they are usually
+ * unquoted strings, such as `rpc_auth: *s3cret`. `%YAML 1.1`, in which `on` is true and `010` is
+ * eight, is also rejected.
+ */
+function readYaml(text: string, knownKeys: ReadonlySet<string>): SourceValue {
   const lines = new LineCounter();
   const document = parse(text, {
     lineCounter: lines,
@@ -48,10 +63,7 @@ export function readSource(
     uniqueKeys: false,
   });
 
-  const end = document.contents?.range?.[1] ?? 0;
-  const problem = document.errors.find(
-    ({ code, pos }) => isYaml || code !== 'UNEXPECTED_TOKEN' || pos[0] < end,
-  );
+  const [problem] = document.errors;
   if (problem !== undefined) throw describeYamlError(text, lines, problem, knownKeys);
   const declared = document.directives?.yaml;
   if (declared?.explicit === true && declared.version !== '1.2') {
@@ -62,11 +74,8 @@ export function readSource(
     );
   }
   const { contents } = document;
-  // Serf also rejects an empty file, which may be the result of a failed write.
-  if (contents === null && !isYaml) {
-    throw new SourceSyntaxError('the file is empty', { line: 1, column: 1 });
-  }
-  if (contents === null) {
+  // A file with `---` and nothing else has an empty scalar.
+  if (contents === null || contents.range?.[0] === contents.range?.[1]) {
     return { type: 'scalar', value: null, source: '', at: { line: 1, column: 1 } };
   }
   // A top-level scalar is either a line without a key or a comment in another language's syntax.
@@ -75,7 +84,7 @@ export function readSource(
     ? 'comments must start with "#"'
     : separatorProblem(first, knownKeys);
   if (typo !== undefined) throw new SourceSyntaxError(typo, { line: 1, column: 1 });
-  return new YamlReader(text, lines, { isYaml, knownKeys }).value(contents, 0, 0);
+  return new YamlReader(text, lines, knownKeys).value(contents, 0, 0);
 }
 
 function parse(text: string, options: ParseOptions & DocumentOptions & SchemaOptions) {
@@ -91,13 +100,11 @@ function parse(text: string, options: ParseOptions & DocumentOptions & SchemaOpt
 class YamlReader {
   readonly #text: string;
   readonly #lines: LineCounter;
-  readonly #isYaml: boolean;
   readonly #knownKeys: ReadonlySet<string>;
 
-  constructor(text: string, lines: LineCounter, { isYaml, knownKeys }: Required<SourceOptions>) {
+  constructor(text: string, lines: LineCounter, knownKeys: ReadonlySet<string>) {
     this.#text = text;
     this.#lines = lines;
-    this.#isYaml = isYaml;
     this.#knownKeys = knownKeys;
   }
 
@@ -113,7 +120,7 @@ class YamlReader {
     }
     if (isMap(node)) {
       const entries = node.items.map((pair) => this.#entry(pair.key, pair.value, depth));
-      if (this.#isYaml) this.#rejectDuplicates(entries);
+      this.#rejectDuplicates(entries);
       return { type: 'map', entries, at };
     }
     if (from === to) throw new SourceSyntaxError(this.#missing(keyOffset), this.#at(keyOffset));
@@ -128,6 +135,7 @@ class YamlReader {
     const at = this.#at(from);
     this.#rejectIndicators(node, from);
     if (!isScalar(node)) throw new SourceSyntaxError('a key must be a string', at);
+    if (this.#text[from] === '\u00a0') throw new SourceSyntaxError(noBreakAdvice, at);
     // Use the key as written, so that `1.10:` is the key "1.10".
     const key = typeof node.value === 'string' ? node.value : this.#text.slice(from, to);
     return { key, at, value: this.value(value, depth + 1, from) };

@@ -97,7 +97,14 @@ export function handlerConfig(
     runs:
       use === undefined
         ? script
-        : { use, dir, with: settings.with, threads, ...(references.length > 0 && { references }) },
+        : {
+            use,
+            dir,
+            with: settings.with,
+            ...(settings.texts !== undefined && { texts: settings.texts }),
+            threads,
+            ...(references.length > 0 && { references }),
+          },
     on: typeof on === 'string' ? [on] : on,
     schedule: scheduleOf(settings),
     where: where ?? {},

@@ -183,7 +183,10 @@ export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { 
     problem('thread', 'applies only to plugins, because a script already runs in its own process');
 });
 
-export type HandlerSettings = z.output<typeof handlerSchema>;
+export type HandlerSettings = z.output<typeof handlerSchema> & {
+  /** See `PluginConfig.texts`. */
+  readonly texts?: unknown;
+};
 
 /** An entry of `handlers:` as it is written in a configuration file. */
 export type HandlerEntry = z.input<typeof handlerSchema>;

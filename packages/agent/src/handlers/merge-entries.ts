@@ -149,14 +149,21 @@ function mergeParts(parts: readonly Part[], report: Report): HandlerSettings {
     }
   }
   const keys = new Set(parts.flatMap(({ entry }) => Object.keys(entry)));
-  for (const key of ['use', 'name', 'where', ...selectors]) keys.delete(key);
+  for (const key of ['use', 'name', 'where', 'texts', ...selectors]) keys.delete(key);
   const merged = [...keys].map((key) => {
     // Merge the options and each map directly inside them, such as `apps`. Each entry of such a map
     // may be defined only once.
     const mapLevels = key === 'with' ? 2 : 1;
     return [key, mergeValues(valuesAt(parts.map(contributionOf), key), mapLevels, report)];
   });
-  return { ...first.entry, ...Object.fromEntries(merged) };
+  const entry = { ...first.entry, ...Object.fromEntries(merged) };
+  if (parts.every((part) => part.entry.texts === undefined)) return entry;
+  const spelled = parts.map((part) => ({
+    ...part,
+    entry: { with: part.entry.texts ?? part.entry.with },
+  }));
+  // The options have the same shape, so their conflicts have been reported.
+  return { ...entry, texts: mergeParts(spelled, () => {}).with };
 }
 
 /** Normalizes equivalent spellings for comparison. */

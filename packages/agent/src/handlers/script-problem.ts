@@ -68,6 +68,8 @@ const firstBytes = 256;
 
 async function interpreterProblem(file: string): Promise<string | undefined> {
   const start = await readStart(file).catch(() => '');
+  if (/^(\xef\xbb\xbf#!|\xff\xfe#\0!)/.test(start))
+    return `${file}: has a byte order mark before "#!", so its interpreter is not used (save it as UTF-8 without a BOM)`;
   const [line, interpreter] = /^#!\s*(\S+).*/.exec(start) ?? [];
   if (line === undefined || interpreter === undefined) return undefined;
   if (start.charAt(line.length) === '\r') {

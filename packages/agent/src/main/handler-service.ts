@@ -113,6 +113,7 @@ export async function startHandlers(
       return { ...address, authKey: token, revoke };
     },
     self: () => agent.local,
+    clusterName: () => agent.config.cluster || agent.config.trustDomain || undefined,
     members: () => agent.members(),
     peers: agent.peers,
     event: async (name, payload, { coalesce = false, to }) =>

@@ -80,6 +80,12 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
   readonly log: HandlerLog;
   /** A live view of this node: `self.tags` is always current. `{ ...self }` takes a snapshot. */
   readonly self: SerfMember;
+  /**
+   * The agent's `cluster` setting, or else its `trust_domain`. Undefined if it has neither.
+   *
+   * @experimental
+   */
+  readonly clusterName?: string | undefined;
   /** All members of any status, including this node. */
   members(): readonly SerfMember[];
   /**

@@ -4,6 +4,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { errorCode, isFilePath, printable, within } from '@tserf/core/internal';
 import { resolve as resolveModule } from 'import-meta-resolve';
+import { asWritten } from '../config/as-written.js';
 import { optionProblems } from '../config/option-problems.js';
 import type { Resolved } from '../config/source-tree.js';
 import {
@@ -30,6 +31,8 @@ export interface PluginConfig {
   readonly dir: string;
   /** The entry's `with:` options, not yet validated. */
   readonly with: unknown;
+  /** The same, with scalars such as `1.10` as they are written. Omitted if there are none. */
+  readonly texts?: unknown;
   /** The references among the options. The plugin's errors name these instead of their values. */
   readonly references?: readonly Resolved[];
   /** Number of worker threads. With 0, the plugin runs on the agent's main thread. */
@@ -178,7 +181,10 @@ function installedVersion(use: string, dir: string): string | undefined {
 
 async function withOptions(definition: HandlerDefinition, config: PluginConfig) {
   if (config.skipsOptions) return { definition, options: undefined };
-  const options = await checkOptions(definition, config.with);
+  const options = await checkOptions(
+    definition,
+    asWritten(definition.options, config.with, config.texts),
+  );
   const { isForOtherHost = false } = config;
   const { problems = [], notes } = definition.review?.(options, { isForOtherHost }) ?? {};
   if (problems.length > 0)

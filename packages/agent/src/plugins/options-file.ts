@@ -1,5 +1,6 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { printable } from '@tserf/core/internal';
+import { asWritten, dataOf } from '../config/as-written.js';
 import { aboutKey } from '../config/issue-text.js';
 import { optionProblems } from '../config/option-problems.js';
 import { placeText } from '../config/origin.js';
@@ -39,7 +40,7 @@ export async function parseOptionsFile(
       text: `${text}: only an agent's configuration can have references`,
     }));
   if (references.length > 0) throw invalidFile(name, references);
-  const data = plainOf(root) ?? {};
+  const data = asWritten(schema, dataOf(root, 'values'), dataOf(root, 'texts')) ?? {};
   const { issues } = await schema['~standard'].validate(data);
   if (issues === undefined) return data;
   const examined = issues.slice(0, examinedLimit);
@@ -59,15 +60,6 @@ async function syntaxTreeOf(name: string, text: string): Promise<SourceValue> {
     if (!(error instanceof SourceSyntaxError)) throw error;
     throw invalidFile(name, [{ at: error.at, text: error.message }]);
   }
-}
-
-function plainOf(node: SourceValue): unknown {
-  if (node.type === 'list') return node.items.map(plainOf);
-  if (node.type === 'map')
-    return Object.fromEntries(node.entries.map(({ key, value }) => [key, plainOf(value)]));
-  const { value, source } = node;
-  // `1.10`, `007` and `False` stay text, or a variable would get another value than was written.
-  return value === null || typeof value === 'string' || String(value) === source ? value : source;
 }
 
 function invalidFile(name: string, problems: readonly Problem[], unexamined = 0): TserfError {

@@ -34,6 +34,7 @@ import { problemText } from './problem-text.js';
 /** The parts of the agent behind a plugin's context. */
 export interface ResourceHost {
   self(): SerfMember;
+  clusterName?(): string | undefined;
   members(): readonly SerfMember[];
   /** Default: true. */
   hasJoined?(): Promise<boolean>;
@@ -131,6 +132,9 @@ export class PluginResources {
     this.context = {
       get options() {
         return owner.options();
+      },
+      get clusterName() {
+        return host.clusterName?.();
       },
       get operators() {
         return host.operators?.();

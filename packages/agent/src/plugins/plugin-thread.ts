@@ -286,6 +286,9 @@ const context: HandlerContext = {
     return plugin.options;
   },
   self: liveMember(() => known.self),
+  get clusterName() {
+    return known.clusterName;
+  },
   members: () => known.all,
   log: {
     debug: (text) => log('debug', text),

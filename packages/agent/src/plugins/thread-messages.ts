@@ -38,6 +38,7 @@ export interface Snapshot {
   /** Orders snapshots, which travel on two channels and can therefore arrive out of order. */
   readonly version: number;
   readonly self: SerfMember;
+  readonly clusterName: string | undefined;
   readonly all: readonly SerfMember[];
   /** Whether this node may own keys. */
   readonly isCandidate: boolean;

@@ -219,10 +219,11 @@ export class PluginThreads {
   }
 
   #snapshot(): Snapshot {
-    const { self, members, services } = this.#context;
+    const { self, clusterName, members, services } = this.#context;
     return {
       version: ++this.#version,
       self: { ...self },
+      clusterName,
       all: members(),
       isCandidate: isCandidate(this.#context, self.name),
       services: services.list(),

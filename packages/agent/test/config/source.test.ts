@@ -64,9 +64,9 @@ describe('a JSON file', () => {
   });
 
   test.each([
-    ['{"a":1', '"}" is missing above this line', 1, 7],
-    ['{\n  "a": "x\n}', 'the closing quote is missing', 2, 8],
-    ['{"a" 1}', 'expected KEY: VALUE', 1, 6],
+    ['{"a":1', 'the file ends too early: "}" or "]" is missing', 1, 7],
+    ['{\n  "a": "x\n}', 'the closing quote is missing', 2, 10],
+    ['{"a" 1}', 'a comma or a colon is missing before this', 1, 6],
     ['{"a":"\\q"}', expect.stringContaining('write \\\\ for a backslash'), 1, 7],
   ])('%j is refused, with its position', (text, message, line, column) => {
     expect(() => readJson(text)).toThrow(

@@ -25,7 +25,10 @@ describe('a YAML error says what to type', () => {
     ['node_name:web-1', '1:1 put a space after "node_name:"'],
     ['node_name:web-1\nbind: a', '1:1 put a space after "node_name:"'],
     ['bind: a\nnode_name:web-1', '2:1 put a space after "node_name:"'],
-    ['node_name:\u00a0web-1', '1:1 put a space after "node_name:"'],
+    [
+      'node_name:\u00a0web-1',
+      '1:11 replace the no-break spaces, which come from copying a web page, with ordinary ones',
+    ],
     ['tags:\n  zone:a\n  dc: b', '2:3 put a space after the colon'],
     ['tags: {zone:a}', '1:8 put a space after the colon'],
     ['node_name = web-1', '1:1 write "node_name:" instead of "node_name ="'],

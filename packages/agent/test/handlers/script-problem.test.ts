@@ -27,6 +27,7 @@ test('a missing file is reported, with the current directory for a relative path
 test.each([
   ['plain.sh', '#!/bin/sh\n', 0o644, 'not executable (chmod +x '],
   ['windows.sh', '#!/bin/sh\r\necho\r\n', 0o755, 'has Windows line endings, so '],
+  ['notepad.sh', '\ufeff#!/bin/bash\n', 0o755, 'has a byte order mark before "#!"'],
   ['snake.py', '#! /gone/python -u\n', 0o755, 'interpreter /gone/python is not installed'],
 ])('%s, which starts with %j and has mode %i: %s', async (name, text, mode, problem) => {
   const file = write(name, text, mode);

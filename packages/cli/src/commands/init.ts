@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname, isAbsolute, join, resolve, sep } from 'node:path';
-import { text as readAll } from 'node:stream/consumers';
 import type { AgentConfig } from '@tserf/agent';
 import type { CommandContext, Result } from '@tserf/command';
 import {
@@ -19,7 +18,15 @@ import {
   toJson,
 } from '@tserf/command';
 import { configDir } from '@tserf/command/signing';
-import { docsLink, errorText, joinHostPort, shellPath, shellWord } from '@tserf/core/internal';
+import {
+  decodeText,
+  docsLink,
+  errorText,
+  joinHostPort,
+  readAtMost,
+  shellPath,
+  shellWord,
+} from '@tserf/core/internal';
 import { parseTrust, readStampedFiles, readTrustFiles } from '@tserf/signing';
 import { editWarnings } from '../init/edit-warnings.js';
 import { firstOperators } from '../init/first-operators.js';
@@ -117,12 +124,21 @@ const invitationSettings = [
 /** The settings that say whose key to sign, and where it is. */
 const nodeKeySettings = ['node_name', 'data_dir'];
 
+/** An invitation has the operators file, which can have 1 MB. */
+const invitationLimitBytes = 4 * 1_024 ** 2;
+
+async function readInvitation(input: AsyncIterable<Uint8Array>): Promise<string> {
+  const bytes = await readAtMost(input, invitationLimitBytes);
+  if (bytes === undefined) throw new CommandError('standard input is too large for an invitation');
+  return decodeText(bytes, 'none');
+}
+
 async function init(context: Context): Promise<Result> {
   const { flags, io } = context;
   const dir = resolve(flags['config-dir'] || configDir(io.env));
   const user = serviceUser(dir);
   const invited = flags.join
-    ? decodeInvitation(io.onKey ? '' : await readAll(io.input))
+    ? decodeInvitation(io.onKey ? '' : await readInvitation(io.input))
     : undefined;
   if (invited && flags['dry-run']) return describe(invited);
 

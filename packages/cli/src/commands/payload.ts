@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import type { Io } from '@tserf/command';
 import { CommandError, type FlagTable, showValue, text } from '@tserf/command';
-import { errorText } from '@tserf/core/internal';
+import { errorText, readAtMost } from '@tserf/core/internal';
 
 /** Well above any agent's limit. Keeps an endless pipe from exhausting memory. */
 const PAYLOAD_LIMIT_BYTES = 1024 * 1024;
@@ -35,12 +35,12 @@ export async function readPayload(
   if (file === undefined) return argument === undefined ? undefined : argumentBytes(argument, io);
   if (argument !== undefined)
     throw new CommandError('specify either a payload or -payload-file, not both');
-  try {
-    return await readAll(file === '-' ? io.input : createReadStream(file));
-  } catch (error) {
-    if (error instanceof CommandError) throw error;
+  const source = file === '-' ? io.input : createReadStream(file);
+  const payload = await readAtMost(source, PAYLOAD_LIMIT_BYTES).catch((error) => {
     throw new CommandError(`cannot read the payload: ${showValue(errorText(error))}`);
-  }
+  });
+  if (payload !== undefined) return payload;
+  throw new CommandError(`the payload is larger than ${PAYLOAD_LIMIT_BYTES} bytes`);
 }
 
 /** Returns the raw bytes of the argument, which must be the last one on the command line. */
@@ -54,16 +54,4 @@ function argumentBytes(argument: string, io: Io): Uint8Array {
     'Warning: payload bytes that are not valid UTF-8 are sent as U+FFFD (to keep them, use -payload-file)\n',
   );
   return encoded;
-}
-
-async function readAll(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of source) {
-    size += chunk.length;
-    if (size > PAYLOAD_LIMIT_BYTES)
-      throw new CommandError(`the payload is larger than ${PAYLOAD_LIMIT_BYTES} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
 }

@@ -43,7 +43,7 @@ export class SourceFiles {
 
   async #addConfig(path: string): Promise<void> {
     const isDir = statsOf(path)?.isDirectory();
-    const files = isDir ? readdirSync(path).filter((name) => /\.(json|ya?ml)$/.test(name)) : [''];
+    const files = isDir ? readdirSync(path).filter((name) => /\.(json|ya?ml)$/i.test(name)) : [''];
     for (const name of files) this.#add(join(path, name));
     const { readSettings } = await import('@tserf/agent');
     // The agents report what is wrong with the file.

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { showValue } from '@tserf/command';
-import { errorText } from '@tserf/core/internal';
+import { decodeText, errorText } from '@tserf/core/internal';
 import type { PackageLocation } from './locations.js';
 
 /** The pattern that command names must match. */
@@ -34,10 +34,10 @@ export function readDeclarations(
   const file = join(owner.dir, 'package.json');
   let manifest: unknown;
   try {
-    const text = readFileSync(file, 'utf8');
+    const text = decodeText(readFileSync(file), 'none');
     // Most packages are unrelated to tserf, so don't report errors in their manifests.
     if (!text.includes('"tserf"')) return [];
-    manifest = JSON.parse(text.replace(/^\ufeff/, ''));
+    manifest = JSON.parse(text);
   } catch (error) {
     return [{ problem: `${file}: ${errorText(error)}` }];
   }

@@ -1,9 +1,8 @@
-import { readFile } from 'node:fs/promises';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 import { findIdentities } from '@tserf/command/signing';
-import { systemErrorText } from '@tserf/core/internal';
-import { readKeyLine, withStamp } from '@tserf/signing';
+import { readTextFile, systemErrorText } from '@tserf/core/internal';
+import { readKeyLine, rfc4716Problem, withStamp } from '@tserf/signing';
 
 const heading = `# Who may sign commands for this node: NAME namespaces="ROLE,ROLE" KEY. Changes apply without a restart.
 # Roles: deploy.APP@tserf, secret.APP/*@tserf, logs.APP@tserf, run.APP@tserf, delete-data.APP@tserf, push.PATH@tserf,
@@ -48,11 +47,13 @@ export function operatorsFile(operators: ReadonlyMap<string, string>): string {
 }
 
 async function operatorsIn(path: string) {
-  const text = await readFile(path, 'utf8').catch((error) => {
+  const text = await readTextFile(path, 'none').catch((error) => {
     throw new CommandError(`cannot read ${path}: ${systemErrorText(error)}`);
   });
   const found = text.split('\n').flatMap(operatorOf);
   if (found.length > 0) return found;
+  const problem = rfc4716Problem(text);
+  if (problem !== undefined) throw new CommandError(`${path}: ${problem}`);
   throw new CommandError(`${path} contains no public SSH key (ssh-ed25519 AAAA…)`);
 }
 

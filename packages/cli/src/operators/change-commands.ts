@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import {
   bool,
   type Command,
@@ -8,8 +7,8 @@ import {
   printLine,
   text,
 } from '@tserf/command';
-import { errorText, parseGoDuration, systemErrorText } from '@tserf/core/internal';
-import { parseTrust, readKeyLine, type SshKey } from '@tserf/signing';
+import { errorText, parseGoDuration, readTextFile, systemErrorText } from '@tserf/core/internal';
+import { parseTrust, readKeyLine, rfc4716Problem, type SshKey } from '@tserf/signing';
 import { includesKey, keysOf, withGrant, withoutKeys, withRevoked } from './edit-files.js';
 import { askFiles, type CurrentFiles, changeFlags, pushChange } from './push-change.js';
 
@@ -197,9 +196,11 @@ function isKeyText(source: string): boolean {
 async function readPublicKey(source: string): Promise<SshKey> {
   const content = isKeyText(source)
     ? source
-    : await readFile(source, 'utf8').catch((cause) => {
+    : await readTextFile(source, 'none').catch((cause) => {
         throw new CommandError(`cannot read ${source}: ${systemErrorText(cause)}`, { cause });
       });
+  const problem = rfc4716Problem(content);
+  if (problem !== undefined) throw new CommandError(`${source}: ${problem}`);
   const [line = '', ...more] = content.split('\n').filter((each) => !/^\s*(#|$)/.test(each));
   if (more.length > 0) throw new CommandError('expected one public key, as in id_ed25519.pub');
   try {

@@ -33,7 +33,7 @@ export const fileNamePattern = /^[\w@][\w@.+-]*(\/[\w@][\w@.+-]*)*$/;
 
 /** Whether the agent reads this file in /etc/tserf as configuration. */
 export const isSettingsFile = (name: string) =>
-  /^(?!package(-lock)?\.json$)[^/]+(?<!\.schema)\.(ya?ml|json)$/.test(name);
+  /^(?!package(-lock)?\.json$)[^/]+(?<!\.schema)\.([Yy][Aa]?[Mm][Ll]|json)$/.test(name);
 
 /** The status numbers the warnings of several plugins, as in `state-file.2`. */
 export const isStateWarning = ({ name }: { readonly name: string }) =>

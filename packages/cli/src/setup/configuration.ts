@@ -53,7 +53,7 @@ export const caddyPlugin = '@tserf/handlers/caddy';
 
 const caddyOptionsSchema = z.object({
   sites: z.record(z.string(), z.unknown()).default({}),
-  reload: z.string().optional(),
+  reload: z.unknown().optional(),
 });
 
 const deployPlugin = '@tserf/handlers/deploy';

@@ -1,5 +1,11 @@
 import { readFileSync } from 'node:fs';
-import { DurationError, expandHome, parseGoDuration, remedyOf } from '@tserf/core/internal';
+import {
+  DurationError,
+  decodeText,
+  expandHome,
+  parseGoDuration,
+  remedyOf,
+} from '@tserf/core/internal';
 import { type RpcClient, type RpcTarget, tokenRemedy } from '../connection/rpc-client.js';
 import { defineCommandWithSharedFlags } from '../definition/command.js';
 import type {
@@ -77,7 +83,7 @@ function tokenIn(env: Io['env']): string {
   const file = env['TSERF_RPC_AUTH_FILE'];
   if (token || !file) return token || '';
   try {
-    return readFileSync(expandHome(file), 'utf8').trim();
+    return decodeText(readFileSync(expandHome(file))).trim();
   } catch (error) {
     throw new CommandError(`$TSERF_RPC_AUTH_FILE: ${(error as Error).message}`);
   }

@@ -1,6 +1,6 @@
-import { open, readFile, writeFile } from 'node:fs/promises';
+import { open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorCode, systemErrorText } from '@tserf/core/internal';
+import { decodeText, errorCode, readTextFile, systemErrorText } from '@tserf/core/internal';
 import { Ed25519Key, parsePrivateKey } from '@tserf/signing';
 import type { Io } from '../output/io.js';
 import { CommandError } from '../output/output.js';
@@ -35,14 +35,18 @@ export async function readPrivateKey(path: string): Promise<PrivateKeyFile | und
   if (file === undefined) return undefined;
   try {
     const stats = await file.stat();
-    const content = await file.readFile('utf8');
-    const text = `${content.trim().replaceAll('\r\n', '\n')}\n`;
+    const content = await file.readFile();
+    const text = `${decodeText(content, 'none').trim().replaceAll('\r\n', '\n')}\n`;
     if (text === '\n') throw new CommandError('the file is empty');
+    if (text.startsWith('PuTTY-User-Key-File-'))
+      throw new CommandError(
+        'a key in the format of PuTTY (in PuTTYgen, choose Conversions, Export OpenSSH key)',
+      );
     if (!/^-----BEGIN .*PRIVATE KEY-----$/m.test(text))
       throw new CommandError('not a private key in OpenSSH, PEM or PKCS#8 format');
     const isExposed = stats.isFile() && stats.uid === process.getuid?.() && stats.mode & 0o077;
     const problem = isExposed ? `other users can access it (run: chmod 600 ${path})` : undefined;
-    return { path, text, isIntact: stats.isFile() && text === content, problem };
+    return { path, text, isIntact: stats.isFile() && content.equals(Buffer.from(text)), problem };
   } catch (error) {
     throw error instanceof CommandError ? error : new CommandError(systemErrorText(error));
   } finally {
@@ -55,7 +59,7 @@ export async function readPrivateKey(path: string): Promise<PrivateKeyFile | und
  * missing or contains something else.
  */
 export async function readPublicKey(path: string): Promise<string | undefined> {
-  const text = await readFile(path, 'utf8').catch(() => '');
+  const text = await readTextFile(path, 'none').catch(() => '');
   return /^(?:ssh|ecdsa|sk)-\S+ AAAA.*/.exec(text.trim())?.[0];
 }
 

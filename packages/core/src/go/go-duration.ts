@@ -41,7 +41,7 @@ export function parseGoDuration(text: string): number {
     const scale = nanosecondsOf.get(unit);
     if (scale === undefined) {
       throw new DurationError(
-        `time: unknown unit ${JSON.stringify(unit)} in duration ${JSON.stringify(text)}${remedyFor(unit)}`,
+        `time: unknown unit ${JSON.stringify(unit)} in duration ${JSON.stringify(text)}${remedyFor(Number(number), unit)}`,
       );
     }
     total += BigInt(whole || '0') * scale + fractionOf(fraction, scale);
@@ -60,8 +60,9 @@ function fractionOf(digits: string, scale: bigint): bigint {
 }
 
 /** Suggests a fix for an unknown unit. Days are the most common unsupported unit. */
-function remedyFor(unit: string): string {
-  return /^d(ays?)?$/.test(unit) ? ' (days are not supported; use 24h)' : '';
+function remedyFor(count: number, unit: string): string {
+  const hours = Number((count * 24).toPrecision(12));
+  return /^d(ays?)?$/.test(unit) ? ` (days are not supported; use ${hours}h)` : '';
 }
 
 /** Formats milliseconds like a Go duration: `500ms`, `1.5s`, `1m30s`, `1h0m0s`. */

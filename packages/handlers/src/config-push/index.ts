@@ -14,7 +14,7 @@ import { type Options, options } from './options.js';
 import { adminAction, kind, protocol } from './protocol.js';
 import { PushStates } from './push-states.js';
 import { findPushedModes, ownPushedModes } from './pushed-modes.js';
-import { renderTemplate } from './template.js';
+import { checkTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
 import { recordInitialFiles, trustFileAt } from './trust-file.js';
 import { unlessRefused } from './unless-refused.js';
@@ -71,7 +71,7 @@ export default defineRolloutPlugin({
         if (isOriginal(update.content)) return requirePushed(update.resource, rollouts);
         const { isTemplate } = checkedSettings(update, rollouts);
         for (const { type, path, bytes } of (isTemplate && (await update.files?.read())) || [])
-          if (type === 'file') await renderTemplate(path, bytes, context);
+          if (type === 'file') await checkTemplate(path, bytes, context);
       },
       onMembers: () => members.changed(),
       stop: () => members.stop(),

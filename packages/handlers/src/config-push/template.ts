@@ -1,8 +1,9 @@
-import { isUtf8 } from 'node:buffer';
-import { errorText } from '@tserf/agent/experimental';
+import { decodeText, errorText } from '@tserf/agent/experimental';
 import { type HandlerContext, runJob, TserfError } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { render } from './render.js';
+
+type Cluster = Pick<HandlerContext, 'members' | 'self' | 'signal'>;
 
 /** A fallback timeout, in case the thread hangs without hitting the renderer's own limits. */
 const timeoutMs = 30_000;
@@ -19,14 +20,30 @@ const syntax = /[\p{Cc}\u2028\u2029"'`;{}<>$&|#\\]/u;
  *
  * @throws {TserfError} If the template is invalid. The message gives the file, line and column.
  */
-export async function renderTemplate(
+export function renderTemplate(
   path: string,
   source: Uint8Array,
-  { self, members, signal }: Pick<HandlerContext, 'members' | 'self' | 'signal'>,
+  cluster: Cluster,
 ): Promise<string> {
-  if (!isUtf8(source))
-    throw new TserfError('INVALID', `${path} is not UTF-8, so it cannot be a template`);
-  const text = Buffer.from(source).toString();
+  return run('render', path, source, cluster);
+}
+
+/**
+ * Tries a template that is being pushed on the present members. Unlike `renderTemplate`, it rejects
+ * one that would silently leave something out.
+ */
+export async function checkTemplate(path: string, source: Uint8Array, cluster: Cluster) {
+  // The nodes that will render it may have tags that this one lacks.
+  const tags = Object.assign({}, ...cluster.members().map((each) => each.tags), cluster.self.tags);
+  await run('check', path, source, { ...cluster, self: { ...cluster.self, tags } });
+}
+
+async function run(
+  job: 'render' | 'check',
+  path: string,
+  source: Uint8Array,
+  { self, members, signal }: Cluster,
+): Promise<string> {
   const live = members()
     .filter(({ name, status }) => status === 'alive' && !syntax.test(name))
     .sort((one, other) => (one.name < other.name ? -1 : 1));
@@ -36,12 +53,8 @@ export async function renderTemplate(
   };
   const module = new URL('./render.js', import.meta.url);
   try {
-    return await runJob<typeof render>(
-      module,
-      'render',
-      { text, variables },
-      { signal, timeoutMs },
-    );
+    const text = decodeText(source, job === 'check' ? 'all' : 'none');
+    return await runJob<typeof render>(module, job, { text, variables }, { signal, timeoutMs });
   } catch (error) {
     throw new TserfError('INVALID', `${path}: ${errorText(error)}`);
   }

@@ -11,6 +11,7 @@ import {
   readTrustFiles,
   requireLasting,
   type TrustFiles,
+  trustSizeProblem,
   verifyCommand,
   withoutStamps,
   withStamp,
@@ -71,7 +72,10 @@ export async function checkTrustFile(
   const name = trustFileAt(spec.resource, context);
   const files = context.operators?.policy.files;
   if (name === undefined || files === undefined) return;
-  const trust = parseTrust(await readTrustFiles({ ...files, [name]: draft }), files);
+  const texts = await readTrustFiles({ ...files, [name]: draft });
+  const problem = trustSizeProblem(texts);
+  if (problem !== undefined) throw new TserfError('TOO_LARGE', problem);
+  const trust = parseTrust(texts, files);
   const { refusal } = requireLasting(verifyCommand(signedText(spec.envelope.spec), trust));
   if (refusal !== undefined)
     throw new TserfError('DENIED', `the new file would lock you out: ${refusal}`);

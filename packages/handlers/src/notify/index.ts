@@ -56,7 +56,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     return {
       onUser: (event, { eventId }) => add(eventNotice(event, eventId)),
       requests: {
-        test: () => Promise.all(senders.map((sender) => test(sender, self.name))),
+        test: () => Promise.all(senders.map((sender) => test(sender, context))),
       },
       async stop() {
         await Promise.all(senders.map((sender) => sender.stop()));
@@ -99,6 +99,7 @@ async function startSender(
   return new Sender(channel, ledger, {
     context,
     node: context.self.name,
+    cluster: context.clusterName,
     // Include the directory name, which identifies the handler, because a node may run several.
     requestName: `notify/${file === undefined ? 'notify' : basename(context.dir)}/${id}`,
     isShared: note === undefined,
@@ -116,10 +117,11 @@ async function startSender(
 }
 
 /** Sends a test message. For PagerDuty, it opens an incident and resolves it. */
-async function test(sender: Sender, node: string) {
-  const summary = `test: this is a test message from ${printable(node)}`;
+async function test(sender: Sender, { self, clusterName }: HandlerContext<Options>) {
+  const summary = `test: this is a test message from ${printable(self.name)}`;
   const incident = (action: IncidentChange['action']): IncidentChange => ({
     key: 'test',
+    cluster: clusterName,
     action,
     severity: 'critical',
     summary,

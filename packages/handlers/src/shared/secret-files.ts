@@ -1,4 +1,4 @@
-import { withoutByteOrderMark } from './windows-text.js';
+import { decodeText } from '@tserf/agent/experimental';
 
 /**
  * The formats of PEM and OpenPGP, PuTTY and age. The key itself must follow the first line, which
@@ -42,7 +42,8 @@ const publicName = /PUBLI(C|SHABLE)_|^(VITE|REACT_APP)_/;
  * @param path With forward slashes.
  */
 export function describeSecret(path: string, content: Uint8Array): string | undefined {
-  const text = withoutByteOrderMark(content).toString('latin1');
+  // A line that PowerShell has appended has a NUL after each character.
+  const text = decodeText(content, 'none').replaceAll('\0', '');
   if (privateKeys.some((format) => format.test(text))) return 'contains a private key';
   if (hasGossipKey(path, text)) return 'contains a gossip key';
   if (privateEnvFile.test(path) && text.search(assignment) >= 0) return 'is an env file';

@@ -1,4 +1,9 @@
-import { checkSchema, parseNetwork, serviceNamePattern } from '@tserf/agent/experimental';
+import {
+  checkSchema,
+  parseNetwork,
+  serviceLimit,
+  serviceNamePattern,
+} from '@tserf/agent/experimental';
 import { localPath, z } from '@tserf/agent/plugin';
 import { thresholdsSchema } from './thresholds.js';
 
@@ -20,6 +25,10 @@ export const optionsSchema = z.strictObject({
     .refine((checks) => Object.keys(checks).every((name) => serviceNamePattern.test(name)), {
       error: 'service names must have 1 to 64 letters, digits, dots, dashes or underscores',
     })
+    .refine(
+      (checks) => Object.keys(checks).length <= serviceLimit,
+      `must have at most ${serviceLimit} checks`,
+    )
     .default({})
     .describe("The health checks of this node's services, by service name."),
   thresholds: thresholdsSchema

@@ -174,3 +174,12 @@ describe('the mode of a new file', () => {
     closeSync(file);
   });
 });
+
+test('an endless source is refused at the size limit', async () => {
+  const { code, stdout } = await run(['push', '/dev/zero', '-path=/etc/a'], agentWith());
+
+  expect({ code, stdout }).toEqual({
+    code: 1,
+    stdout: expect.stringContaining('exceeds the limit of'),
+  });
+});

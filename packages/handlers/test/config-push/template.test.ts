@@ -1,6 +1,6 @@
 import { testMember } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
-import { renderTemplate } from '../../src/config-push/template.js';
+import { checkTemplate, renderTemplate } from '../../src/config-push/template.js';
 
 const members = [
   testMember({ name: 'web-2', tags: { role: 'web' }, address: '10.0.0.2' }),
@@ -45,4 +45,35 @@ test.each([
   ['{% for i in (1..100000000) %}{% endfor %}', 'limit exceeded'],
 ])('%s is an error', async (text, message) => {
   await expect(render(text)).rejects.toThrow(message);
+});
+
+const check = (text: string | Buffer) =>
+  checkTemplate('/a.conf', Buffer.from(text), {
+    self: testMember({ name: 'lb-1' }),
+    members: () => members,
+    signal,
+  });
+
+test.each([
+  ['{% for m in members %}{{ m.address | upcase }}{% endfor %}', "a member has no 'address'"],
+  ['{{ members | map: "ip" | join }}', "a member has no 'ip' (available: name, host, tags)"],
+  ['a\n{{ self.tags.zonee }}', /would print nothing.*line:2/],
+  ['{% for m in members %}{{ m.tags.role }}{% endfor %}', 'would print nothing'],
+])('%j cannot be pushed, but still renders if it was', async (text, message) => {
+  await expect(check(text)).rejects.toThrow(message);
+  await expect(render(text)).resolves.toBeTypeOf('string');
+});
+
+test('a tag that some members lack can be tested for, split, and given a default', async () => {
+  const text = `{{ self.tags.role }}{{ self | json }}{% assign web = members | where: "tags.role", "web" %}
+{% for m in members %}{% if m.tags.role %}{{ m.tags.role }}{% endif %}{{ m.tags.zone | default: "" }}
+{% assign drained = m.tags.drain | split: "," %}{% endfor %}`;
+
+  await expect(check(text)).resolves.toBeUndefined();
+});
+
+test('a template in Latin-1 cannot be pushed', async () => {
+  await expect(check(Buffer.from('a\nü', 'latin1'))).rejects.toThrow(
+    '/a.conf: line 2 is not UTF-8',
+  );
 });

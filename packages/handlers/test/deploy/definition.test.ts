@@ -236,3 +236,37 @@ test("only a node without a web process is warned that it lacks the others' uplo
   expect(separatedData({ processes: ['web'], shared: ['media'] })).toBeUndefined();
   expect(separatedData({ processes: ['worker'] })).toBeUndefined();
 });
+
+describe('a definition as people save it', () => {
+  test.each([
+    ['UTF-16', Buffer.from('\ufeffrun: ./Zürich\r\n', 'utf16le')],
+    [
+      'an odd byte in a comment',
+      Buffer.concat([Buffer.from('run: ./Zürich\n'), Buffer.from('# ü', 'latin1')]),
+    ],
+  ])('is read with %s', async (_, bytes) => {
+    expect(await parseDefinition(bytes)).toEqual({ run: './Zürich' });
+  });
+
+  test('has text as it is written where text is expected, and values elsewhere', async () => {
+    const text = 'run: ./a\noverlap: False\nenv: { V: 1.10, B: False }\nshared: [./uploads, 2024]';
+
+    expect(resolveOptions({}, await parse(text), 80)).toMatchObject({
+      overlap: false,
+      env: { V: '1.10', B: 'False' },
+      shared: ['uploads', '2024'],
+    });
+  });
+
+  test('cannot turn a command off with false', async () => {
+    await expect(parse('build: false')).rejects.toThrow("'build' must be a string");
+  });
+
+  test.each([
+    [Buffer.from('run: ./Zürich', 'latin1'), 'line 1 is not UTF-8'],
+    [Buffer.from('jobs: { a: { cron: "@daily", timezone: BST, run: a } }'), 'is ambiguous'],
+  ])('%s is refused, unless it was signed earlier', async (bytes, message) => {
+    await expect(parseDefinition(bytes)).rejects.toThrow(message);
+    await expect(parseDefinition(bytes, 'stored')).resolves.toBeDefined();
+  });
+});

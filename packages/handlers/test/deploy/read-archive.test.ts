@@ -288,3 +288,10 @@ describe('damaged archives', () => {
     await expect(read(zip)).rejects.toThrow('it has more entries than it declares');
   });
 });
+
+test("a name in the code page of Windows Explorer is refused, because it doesn't say which", async () => {
+  const zip = craftZip({ 'S_ren.html': '' }).toString('latin1').replaceAll('S_ren', 'S\x9bren');
+  fs.writeFileSync(archive, zip, 'latin1');
+
+  await expect(contentsOf(archive)).rejects.toThrow('the name S?ren.html is not in UTF-8');
+});

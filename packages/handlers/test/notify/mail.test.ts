@@ -28,6 +28,11 @@ vi.mock('@tserf/agent/experimental', async (original) => {
   return { ...api, connectTcp };
 });
 
+vi.mock(import('node:os'), async (original) => ({
+  ...(await original()),
+  hostname: () => 'web-1',
+}));
+
 // The certificate is self-signed, like the "snakeoil" certificate of Debian's Postfix.
 const dir = mkdtempSync(join(tmpdir(), 'tserf-mail-'));
 const request = 'req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=localhost';
@@ -156,4 +161,18 @@ test('a recipient that the server rejects is reported, although the others get t
 
   expect(problem).toBe('the server rejected x@example.com');
   expect(seen).toHaveLength(1);
+});
+
+test("a machine whose name has no domain greets with the sender's", async () => {
+  const greetings: string[] = [];
+  const { address } = await mailServer({
+    onMailFrom(_, { hostNameAppearsAs }, done) {
+      greetings.push(hostNameAppearsAs);
+      done();
+    },
+  });
+
+  await send({ server: `smtp://${address}`, from: 'Alerts <tserf@example.com>' });
+
+  expect(greetings).toEqual(['example.com']);
 });

@@ -1,7 +1,7 @@
 // @module-tag ci
 import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
-import { TestHandler, testMember } from '@tserf/agent/testing';
+import { TestCluster, TestHandler, testMember } from '@tserf/agent/testing';
 import { SMTPServer } from 'smtp-server';
 import { afterEach, expect, test, vi } from 'vitest';
 import { webhooks } from '../../src/notify/channels/webhooks.js';
@@ -114,7 +114,7 @@ test('a message that the channel refuses is shortened, then dropped, and never h
   const handler = await TestHandler.start(notify, { on: ['user'], options });
   await Promise.all([1, 2, 3].map((index) => handler.event(`long-${index}`, 'x'.repeat(450))));
   await vi.waitFor(() => expect(posts).toHaveLength(1), generous);
-  expect(posts[0]?.body).toMatch(/^{"text":"event long-1: x+\\nand 2 more"}$/);
+  expect(posts[0]?.body).toMatch(/^{"text":"(event long-[12]: x+…\\n){2}and 1 more"}$/);
 
   await handler.event('poison', '');
   await vi.waitFor(
@@ -168,7 +168,7 @@ test('each service gets the body that it expects, with untrusted markup escaped'
       mrkdwn: false,
       unfurl_links: false,
     },
-    '/T0KEN content': {
+    '/T0KEN?wait=true content': {
       content: 'shop is down\\: 0 of 1 serving \\(\\<!here\\> \\[a\\]\\(b\\)\\)',
       allowed_mentions: { parse: [] },
       flags: 4,
@@ -368,4 +368,32 @@ test('the review names the channels to which every node would send its own copy'
     "every node with webhook (example.com) sends its own copy: set 'shared_as' to take turns",
   ]);
   expect(notesFor({ slack, webhook, shared_as: 'ops' })).toEqual([]);
+});
+
+test('the default webhook keeps a chat from reading mentions and Markdown in an event', async () => {
+  const { posts, url } = await channel();
+  const handler = await TestHandler.start(notify, { on: ['user'], options: { webhook: { url } } });
+
+  await handler.event('note', '@channel <!here> [a](b) *c* _d_ by ada@my_laptop');
+  await handler.stop();
+
+  expect(JSON.parse(posts[0]?.body ?? '')).toEqual({
+    text: 'event note: @\u200bchannel <\u200b!here> [a]\\(b) \\*c\\* \\_d\\_ by ada@my_laptop',
+  });
+});
+
+test("a named cluster's messages and incidents have its name", async () => {
+  const { posts, origin, url } = await channel();
+  const options = { slack: url, pagerduty: { key: 'KEY', server: origin } };
+  const config = { cluster: 'staging' };
+  await using cluster = await TestCluster.start(notify, { nodes: ['a'], options, config });
+
+  await cluster.node('a').call(protocol.requests.test, {});
+
+  const bodies = posts.map(({ body }) => JSON.parse(body));
+  const text = '[staging] test: this is a test message from a';
+  expect(bodies).toContainEqual(expect.objectContaining({ text }));
+  expect(bodies.flatMap((body) => body.dedup_key ?? [])).toEqual(
+    Array(2).fill('tserf [staging] test'),
+  );
 });

@@ -226,3 +226,50 @@ test('a malformed request gets no ledger, and does not split up the senders', as
   await minutes(3);
   expect(cluster.takeMessages()).toEqual([dbDown]);
 });
+
+test('the other nodes heed the pause that the service has asked one for, but not for ever', async () => {
+  const cluster = await VirtualCluster.start();
+  cluster.node('balancer').routeError = new RetryLaterError('HTTP 429', 3_600_000);
+
+  cluster.setTags('db-1', { down: 'db' });
+
+  await minutes(4);
+  expect(cluster.takeMessages()).toEqual([]);
+  await minutes(2);
+  expect(cluster.takeMessages()).toEqual([dbDown]);
+});
+
+test('an incident is resolved even if the response to its trigger was lost', async () => {
+  const cluster = await VirtualCluster.start(undefined, { 'db-1': ['db'] });
+  cluster.node('db-1').routeError = new Error('no response');
+  cluster.setTags('db-1', { down: 'db' });
+  await seconds(15);
+
+  cluster.node('db-1').routeError = undefined;
+  cluster.setTags('db-1', {});
+  await minutes(2);
+
+  expect(cluster.incidents).toContain('resolve outage db');
+});
+
+test('an incident from before the cluster was named is resolved, and later ones only by that name', async () => {
+  const cluster = await VirtualCluster.start(undefined, { 'db-1': ['db'] });
+  const setDown = async (down: string) => {
+    cluster.setTags('db-1', down ? { down } : {});
+    await minutes(10);
+  };
+  await setDown('db');
+  await cluster.stopAgent('db-1');
+  cluster.name = 'staging';
+  await cluster.boot('db-1');
+
+  for (const down of ['', 'db', '']) await setDown(down);
+
+  expect(cluster.incidents).toEqual([
+    'trigger outage db',
+    'resolve outage db',
+    'resolve outage db in staging',
+    'trigger outage db in staging',
+    'resolve outage db in staging',
+  ]);
+});

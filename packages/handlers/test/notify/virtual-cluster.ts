@@ -54,6 +54,8 @@ export class VirtualCluster {
   readonly delivered: (Report & { readonly from: string; readonly channel: string })[] = [];
   records: NodeRecord[] = [];
   dropped = 0;
+  /** The name that agents have from their next start. */
+  name: string | undefined;
   #taken = 0;
 
   /** @param channelOf The ID of a node's channel; undefined for a node without the plugin. */
@@ -100,7 +102,9 @@ export class VirtualCluster {
   /** All incident changes so far, formatted like `trigger outage db`. */
   get incidents(): string[] {
     return this.delivered.flatMap(({ incidents }) =>
-      incidents.map(({ action, key }) => `${action} ${key}`),
+      incidents.map(
+        ({ action, key, cluster }) => `${action} ${key}${cluster ? ` in ${cluster}` : ''}`,
+      ),
     );
   }
 
@@ -198,6 +202,7 @@ export class VirtualCluster {
     const sender = new Sender(this.#channelOf(node, node.channel), ledger, {
       context: context as unknown as HandlerContext,
       node: name,
+      cluster: this.name,
       requestName: node.channel,
       isShared: true,
       periods: { groupWaitMs: 10_000, failedForMs: 60_000, repeatWindowMs: 300_000 },

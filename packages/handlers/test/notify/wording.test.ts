@@ -28,7 +28,13 @@ function alertAbout(failed: readonly string[]) {
   const due = () =>
     alerter.due(assess(status, 'self', ledger), ledger, { monotonicMs: 0, wallMs: 0 });
   const changes = due();
-  ledger.merge({ entries: effectsOf(changes, ledger, 0, () => []).entries, notices: [] }, 0);
+  ledger.merge(
+    {
+      entries: effectsOf(changes, ledger, { wallMs: 0, cluster: undefined }, () => []).entries,
+      notices: [],
+    },
+    0,
+  );
   return { lines: alertLines(changes.opened, status, new Map()), ledger, rest: due().opened };
 }
 
@@ -91,4 +97,17 @@ test('a message never exceeds the limit, even with characters that need escaping
   const long = messageOf([`e: ${'é&'.repeat(250)}`], { limit: 500, plain }).text;
   expect(Buffer.byteLength(long)).toBeLessThanOrEqual(500);
   expect(long).toMatch(/^e: é&amp;.*…$/);
+});
+
+test('long lines share the room of a message', () => {
+  const lines = [
+    'short',
+    ...Array.from({ length: 6 }, (_, index) => `e${index}: ${'a'.repeat(2_500)}`),
+  ];
+
+  const shown = messageOf(lines, { limit: 2_000 }).text.split('\n');
+
+  expect(shown.map((line) => line.slice(0, 2))).toEqual(['sh', 'e0', 'e1', 'e2', 'e3', 'e4', 'e5']);
+  expect(Buffer.byteLength(shown.join('\n'))).toBeGreaterThan(1_950);
+  expect(Buffer.byteLength(shown.join('\n'))).toBeLessThanOrEqual(2_000);
 });

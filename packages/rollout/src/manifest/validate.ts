@@ -79,15 +79,21 @@ export class ManifestBudget {
    * @throws {ManifestError} If it exceeds a limit.
    */
   spend(path: string, size: number): void {
-    const { maxEntries, maxBytes, hint } = this.#limits;
+    const { maxEntries, maxBytes } = this.#limits;
     this.#entries += 1;
     this.sizeBytes += size;
-    if (this.#entries <= maxEntries && this.sizeBytes <= maxBytes) return;
-    const limit =
-      this.#entries > maxEntries
-        ? `${maxEntries} files and directories`
-        : `${maxBytes / 1_024 ** 2} MiB`;
-    throw new ManifestError(`${path} exceeds the limit of ${limit}${hint ? ` (${hint})` : ''}`);
+    if (this.#entries > maxEntries) throw this.#error(path, `${maxEntries} files and directories`);
+    if (this.sizeBytes > maxBytes) throw this.sizeError(path);
+  }
+
+  /** The error for an entry that exceeds the size limit. */
+  sizeError(path: string): ManifestError {
+    return this.#error(path, `${this.#limits.maxBytes / 1_024 ** 2} MiB`);
+  }
+
+  #error(path: string, limit: string): ManifestError {
+    const { hint } = this.#limits;
+    return new ManifestError(`${path} exceeds the limit of ${limit}${hint ? ` (${hint})` : ''}`);
   }
 }
 

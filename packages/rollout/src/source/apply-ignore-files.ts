@@ -1,6 +1,6 @@
-import { type Entry, ManifestError, type ManifestLimits, parentOf } from '../manifest/manifest.js';
+import { type Entry, type ManifestLimits, parentOf } from '../manifest/manifest.js';
 import { FileSet } from './file-set.js';
-import { IgnoreRules, ignoreFile, isNeverSent } from './ignore-rules.js';
+import { IgnoreRules, ignoreFile, isNeverSent, refuseIgnoreFile } from './ignore-rules.js';
 
 /**
  * Leaves out what {@link readDirectory} would, for files that come from elsewhere, such as an archive.
@@ -17,8 +17,7 @@ export function applyIgnoreFiles(
   const withOwnFile = (prefix: string, outer: IgnoreRules) => {
     const own = byPath.get(prefix + ignoreFile);
     if (own === undefined) return outer;
-    if (own.type !== 'file' || own.sha256.length > 1)
-      throw new ManifestError(`${own.path} must be a regular file of up to 1 MB`);
+    if (own.type !== 'file' || own.sha256.length > 1) return refuseIgnoreFile(own.path);
     return outer.with(prefix, Buffer.concat(own.sha256.map((hash) => all.read(hash))));
   };
   const rulesByDir = new Map([['', withOwnFile('', new IgnoreRules())]]);

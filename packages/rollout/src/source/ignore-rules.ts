@@ -1,5 +1,7 @@
 import { posix } from 'node:path';
+import { decodeText, errorText } from '@tserf/agent/experimental';
 import ignore, { type Ignore } from 'ignore';
+import { ManifestError } from '../manifest/manifest.js';
 import { isMacMetadata } from './mac-metadata.js';
 
 export const ignoreFile = '.tserfignore';
@@ -19,6 +21,10 @@ export function isNeverSent(path: string): boolean {
   return ['.git', ignoreFile].includes(posix.basename(path)) || isMacMetadata(path);
 }
 
+export function refuseIgnoreFile(path: string): never {
+  throw new ManifestError(`${path} must be a regular file of up to 1 MB`);
+}
+
 /**
  * The `.tserfignore` files that apply in one directory. Paths are relative to the top of the source,
  * and those of directories end with a slash.
@@ -31,10 +37,13 @@ export class IgnoreRules {
     this.#files = files;
   }
 
-  /** Adds the ignore file of the directory `prefix`. */
+  /**
+   * Adds the ignore file of the directory `prefix`.
+   *
+   * @throws {ManifestError} If a pattern cannot be decoded, so that it would match nothing.
+   */
   with(prefix: string, content: Uint8Array): IgnoreRules {
-    // In Windows PowerShell, `echo .env > .tserfignore` writes UTF-16.
-    const text = new TextDecoder(content[0] === 0xff ? 'utf-16le' : 'utf-8').decode(content);
+    const text = textOf(prefix + ignoreFile, content);
     const patterns = ignore(ignoreOptions).add(text);
     const lines = new Set(text.split('\n').map((line) => line.trimEnd()));
     return new IgnoreRules([{ prefix, patterns, lines }, ...this.#files]);
@@ -60,6 +69,14 @@ export class IgnoreRules {
       const relative = path.slice(prefix.length);
       return [posix.basename(path), relative, `/${relative}`].some((name) => lines.has(`!${name}`));
     });
+  }
+}
+
+function textOf(path: string, content: Uint8Array): string {
+  try {
+    return decodeText(content, 'all-but-comments');
+  } catch (error) {
+    throw new ManifestError(`${path}: ${errorText(error)}`);
   }
 }
 

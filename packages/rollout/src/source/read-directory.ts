@@ -8,6 +8,7 @@ import {
   readlinkSync,
   readSync,
   type Stats,
+  statSync,
 } from 'node:fs';
 import { join, sep } from 'node:path';
 import { errorCode, systemErrorText } from '@tserf/agent/experimental';
@@ -23,7 +24,7 @@ import {
 import { ManifestBudget } from '../manifest/validate.js';
 import { type ChunkSource, FileSet } from './file-set.js';
 import { guessMode } from './guess-mode.js';
-import { IgnoreRules, ignoreFile, isNeverSent } from './ignore-rules.js';
+import { IgnoreRules, ignoreFile, isNeverSent, refuseIgnoreFile } from './ignore-rules.js';
 
 interface Found {
   readonly path: string;
@@ -82,7 +83,11 @@ function directoryMode({ mode }: Stats): number {
 
 function* walk(dir: string, prefix: string, outer: IgnoreRules): Generator<Found> {
   const names = reading(dir, prefix, (path) => readdirSync(path));
-  const readOwn = () => reading(dir, prefix + ignoreFile, (path) => readFileSync(path));
+  const readOwn = () =>
+    reading(dir, prefix + ignoreFile, (path) => {
+      const stats = statSync(path);
+      return stats.isFile() && stats.size <= chunkBytes ? readFileSync(path) : undefined;
+    }) ?? refuseIgnoreFile(prefix + ignoreFile);
   const rules = names.includes(ignoreFile) ? outer.with(prefix, readOwn()) : outer;
   for (const name of names) {
     const path = prefix + name;

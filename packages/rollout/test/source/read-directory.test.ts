@@ -147,3 +147,17 @@ test('`.tserfignore` ignores what Git would', () => {
 
   expect(ignoredCount).toBeGreaterThan(100);
 });
+
+test('an ignore file to which PowerShell has appended a line is refused', () => {
+  const dir = tree({ '.tserfignore': '*.log\n', 'dump.sql': '' });
+  appendFileSync(join(dir, '.tserfignore'), 'dump.sql\r\n', 'utf16le');
+
+  expect(() => entriesIn(dir)).toThrow('.tserfignore: line 2 has NUL bytes');
+});
+
+test('an ignore file that never ends is refused', () => {
+  const dir = tree({ a: '' });
+  symlinkSync('/dev/zero', join(dir, '.tserfignore'));
+
+  expect(() => entriesIn(dir)).toThrow('.tserfignore must be a regular file of up to 1 MB');
+});

@@ -1,4 +1,5 @@
-import { isSignedBy, readKeyLine, type SshKey } from './key.js';
+import { encodingProblem } from '@tserf/core/internal';
+import { isSignedBy, readKeyLine, rfc4716Problem, type SshKey } from './key.js';
 import { SshFormatError, SshReader } from './reader.js';
 
 /** One line of a file in the "allowed signers" format of ssh-keygen(1). */
@@ -46,7 +47,10 @@ function readLines<Line>(
       return /^\s*(#|$)/.test(line) ? [] : [read(line.trim(), index + 1)];
     } catch (cause) {
       if (!(cause instanceof SshFormatError)) throw cause;
-      throw new SshFormatError(`${file}:${index + 1}: invalid line: ${cause.message}`, { cause });
+      const encoding = line.includes('\0') ? encodingProblem(line) : undefined;
+      const reason =
+        encoding === undefined ? (rfc4716Problem(line) ?? cause.message) : `it ${encoding}`;
+      throw new SshFormatError(`${file}:${index + 1}: invalid line: ${reason}`, { cause });
     }
   });
 }

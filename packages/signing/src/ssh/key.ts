@@ -134,6 +134,13 @@ export function readKeyLine(line: string): SshKey {
   return readKey(Buffer.from(encoded, 'base64'));
 }
 
+/** Says how to convert a public key as PuTTYgen saves it. Undefined for any other text. */
+export function rfc4716Problem(text: string): string | undefined {
+  return text.trimStart().startsWith('---- BEGIN SSH2 PUBLIC KEY ----')
+    ? 'the key is in the format of PuTTYgen (convert it with "ssh-keygen -i -f FILE")'
+    : undefined;
+}
+
 function readCertificate(reader: SshReader, bytes: Buffer, owner: Owner): Certificate {
   reader.uint64(); // serial number
   if (reader.uint32() !== (owner === 'host' ? 2 : 1))

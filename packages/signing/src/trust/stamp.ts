@@ -27,7 +27,9 @@ export function readStamp(text: string): Stamp | undefined {
   const [, origin, time = '', hash] = [...text.matchAll(stampLine)].at(-1) ?? [];
   const atMs = Date.parse(time);
   if (Number.isNaN(atMs)) return undefined;
-  return { origin: origin as Stamp['origin'], atMs, isIntact: hash === hashOf(text) };
+  // The hash covers a byte order mark, which decoding the file removes.
+  const isIntact = hash === hashOf(text) || hash === hashOf(`\ufeff${text}`);
+  return { origin: origin as Stamp['origin'], atMs, isIntact };
 }
 
 /** Replaces the stamp in `text`, and removes any precondition. */

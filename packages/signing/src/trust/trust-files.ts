@@ -1,5 +1,5 @@
-import { readFile, stat } from 'node:fs/promises';
-import { systemErrorText } from '@tserf/core/internal';
+import { stat } from 'node:fs/promises';
+import { readTextFile, systemErrorText } from '@tserf/core/internal';
 import { readAllowedSigners, readKeyList } from '../ssh/allowed-signers.js';
 import type { Trust } from './verify-command.js';
 
@@ -27,8 +27,18 @@ export async function readTrustFiles({ operators, revokedKeys }: TrustFiles): Pr
   };
 }
 
+/** Nodes send both files in one response, which can have 1 MiB. */
+export const trustLimitBytes = 1_000_000;
+
+/** Says why the contents of the trust files are too large for `tserf operators`, if they are. */
+export function trustSizeProblem(texts: TrustFiles): string | undefined {
+  if (Buffer.byteLength(JSON.stringify(texts)) <= trustLimitBytes) return undefined;
+  return 'the operators and revoked keys have more than 1 MB together (for many people, list a certificate authority)';
+}
+
 async function read(path: string): Promise<string> {
-  const [text, { mode }] = await Promise.all([readFile(path, 'utf8'), stat(path)]).catch(
+  // An odd byte in a key's comment must not lock the operators out.
+  const [text, { mode }] = await Promise.all([readTextFile(path, 'none'), stat(path)]).catch(
     (cause) => {
       throw new Error(`cannot read ${path}: ${systemErrorText(cause)}`, { cause });
     },

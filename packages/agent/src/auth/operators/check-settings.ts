@@ -34,10 +34,13 @@ export async function* operatorProblems(
     yield missingSetting(['operators'], `'operators' needs a name for this cluster, ${reason}`);
   }
   if (isForOtherHost) return;
-  const { parseTrust, readTrustFiles } = await import('@tserf/signing');
+  const { parseTrust, readTrustFiles, trustSizeProblem } = await import('@tserf/signing');
   const files = { operators, revokedKeys };
   try {
-    parseTrust(await readTrustFiles(files), files);
+    const texts = await readTrustFiles(files);
+    const problem = trustSizeProblem(texts);
+    if (problem === undefined) parseTrust(texts, files);
+    else yield badValue(['operators'], problem);
   } catch (error) {
     yield badValue(['operators'], errorText(error));
   }

@@ -7,6 +7,7 @@ import {
   type OperatorsReport,
   readTrustFiles,
   type SigningPolicy,
+  trustSizeProblem,
 } from '@tserf/signing';
 import { createDir } from '../../system/create-dir.js';
 import type { Log } from '../../system/log/log-record.js';
@@ -82,7 +83,10 @@ function policyOf(config: OperatorsHost['config']): SigningPolicy {
 
 function reportOf(policy: SigningPolicy, pluginRoles: readonly string[]): Promise<OperatorsReport> {
   return readTrustFiles(policy.files).then(
-    (texts) => ({ ...policy, pluginRoles, texts }),
+    (texts) => {
+      const problem = trustSizeProblem(texts);
+      return { ...policy, pluginRoles, ...(problem === undefined ? { texts } : { problem }) };
+    },
     (error) => ({ ...policy, pluginRoles, problem: errorText(error) }),
   );
 }

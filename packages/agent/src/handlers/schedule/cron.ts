@@ -9,12 +9,24 @@ export interface CronProblem {
 
 const example = 'example: "30 3 * * mon-fri"';
 
+/** The runtime maps other abbreviations to places that users don't expect, such as BST to Dhaka. */
+const ambiguousZone = /^(?!UTC|GMT|[CEMW]ET)[a-z]{3}$/i;
+
 /**
- * Checks a cron expression and its time zone. Use it on new input, and not on stored data, because
- * the result depends on the date and on the runtime's list of time zones. Finding that an expression
- * never matches can take 100 ms.
+ * Checks a cron expression and its time zone. The result depends on the date and on the runtime's list
+ * of time zones. Finding that an expression never matches can take 100 ms.
+ *
+ * @param origin A `stored` schedule only has to work, while a `submitted` one must also be unambiguous.
  */
-export function cronProblem(expression: string, timezone = 'UTC'): CronProblem | undefined {
+export function cronProblem(
+  expression: string,
+  timezone = 'UTC',
+  origin: 'submitted' | 'stored' = 'submitted',
+): CronProblem | undefined {
+  if (origin === 'submitted' && ambiguousZone.test(timezone)) {
+    const message = `the abbreviation '${timezone}' is ambiguous: name a place (example: Europe/London)`;
+    return { key: 'timezone', message };
+  }
   try {
     new Intl.DateTimeFormat('en', { timeZone: timezone });
   } catch {

@@ -199,7 +199,7 @@ export class ScheduledTasks {
     const progress = saved?.isPaused ? { ...known, sinceMs: Date.now() } : known;
     return {
       record: { ...saved, name, when, isPaused, progress },
-      schedule: cronProblem(cron, timezone)?.message ?? cronSchedule(cron, timezone),
+      schedule: cronProblem(cron, timezone, 'stored')?.message ?? cronSchedule(cron, timezone),
     };
   }
 

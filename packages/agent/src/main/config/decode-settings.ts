@@ -1,5 +1,6 @@
 import type { z } from 'zod';
 import { tokenSchema } from '../../auth/token-schema.js';
+import { dataOf, hasOwnSpelling } from '../../config/as-written.js';
 import type { Decoded } from '../../config/config-files.js';
 import { describeIssue, type IssueContext, nameOf } from '../../config/describe-issue.js';
 import { valueAt } from '../../config/layers.js';
@@ -13,6 +14,7 @@ import type { SettingPath } from '../../config/setting.js';
 import { isUnset } from '../../config/setting.js';
 import {
   childOf,
+  locate,
   type Problem,
   type SourceEntry,
   type SourceValue,
@@ -79,11 +81,22 @@ export function decodeSettings(
     ...forbiddenTags(childOf(root, 'tags')?.value),
   ];
   return {
-    settings: flat(data ?? fileSchema.parse(withoutInvalidKeys(file, issues))),
+    settings: withSpellings(flat(data ?? fileSchema.parse(withoutInvalidKeys(file, issues))), root),
     root,
     find: (path) => findIn(root, path),
     problems: problems.sort(byPlace),
   };
+}
+
+/** Keeps what `asWritten` needs for plugins' options, whose schemas are not loaded yet. */
+function withSpellings(settings: Settings, root: SourceValue): Settings {
+  const handlers = settings.handlers?.map((entry, index) => {
+    const options = locate(['handlers', index, 'with'], root).found;
+    return options && hasOwnSpelling(options)
+      ? { ...entry, texts: dataOf(options, 'texts') }
+      : entry;
+  });
+  return handlers === undefined ? settings : { ...settings, handlers };
 }
 
 /** Returns the file without its invalid keys. */

@@ -1,16 +1,14 @@
-import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { buffer } from 'node:stream/consumers';
-import { expandHome, systemErrorText } from '@tserf/core/internal';
+import { decodeText, expandHome, readAtMost, systemErrorText } from '@tserf/core/internal';
 import type { Resolver } from '../../config/references.js';
 import type { Resolution } from '../../config/source-tree.js';
 import { isRoot, rootRefusal } from '../../system/root-trust.js';
 import type { ConfigUse } from './untrusted-files.js';
 
 /** The size limit of a Kubernetes secret. */
-const sizeLimitBytes = 1_024 * 1_024;
+export const referencedLimitBytes = 1_024 * 1_024;
 
 /** Returns the function that resolves the references in a configuration file. */
 export function resolverFor(configFile: string, use: ConfigUse): Resolver {
@@ -35,22 +33,19 @@ function fromVariable(name: string): Resolution {
 }
 
 async function fromFile(path: string): Promise<Resolution> {
-  let bytes: Buffer;
   try {
     // The file may hold a script, or the name of a plugin.
     const refusal = rootRefusal(path);
     if (refusal !== undefined) return unresolved(refusal);
     // Opening a pipe may block forever, and with it every later reload.
     if (!(await stat(path)).isFile()) return unresolved(`${path} is not a regular file`);
-    bytes = await buffer(createReadStream(path, { end: sizeLimitBytes }));
+    const bytes = await readAtMost(createReadStream(path), referencedLimitBytes);
+    if (bytes === undefined) return unresolved('the file is larger than 1 MiB');
+    const value = decodeText(bytes).replace(/\r?\n$/, '');
+    return value === '' ? unresolved('the file is empty') : { type: 'resolved', value };
   } catch (error) {
     return unresolved(`cannot read ${path}: ${systemErrorText(error)}`);
   }
-  if (bytes.length > sizeLimitBytes) return unresolved('the file is larger than 1 MiB');
-  if (!isUtf8(bytes) || bytes.includes(0)) return unresolved('the file is not UTF-8 text');
-  // The decoder strips a byte order mark.
-  const value = new TextDecoder().decode(bytes).replace(/\r?\n$/, '');
-  return value === '' ? unresolved('the file is empty') : { type: 'resolved', value };
 }
 
 function unresolved(reason: string): Resolution {

@@ -83,8 +83,9 @@ function metaOf({ type, ...setting }: Setting) {
 }
 
 /** Whether a YAML number or boolean at this path is taken as a string, exactly as written. */
-export function isVerbatim([key = '', , inner]: readonly string[]): boolean {
+export function isVerbatim([key = '', , inner, item]: readonly string[]): boolean {
   if (key === 'tokens') return inner === 'name' || inner === 'sha256';
+  if (key === 'handlers' && inner === 'script') return item !== undefined;
   if (key === 'handlers') return ['where', 'from', 'name'].includes(inner ?? '');
   return settingsByKey.get(key)?.isVerbatim === true;
 }

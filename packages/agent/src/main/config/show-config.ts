@@ -96,7 +96,7 @@ function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingVal
   // Make the path absolute, because the output may be saved in another directory.
   const use = runs.use.startsWith('.') ? resolve(runs.dir, runs.use) : runs.use;
   // Hide plugin options, which may contain passwords or URLs with credentials.
-  const options = showsSecrets || runs.with === undefined ? runs.with : redacted;
+  const options = showsSecrets || runs.with === undefined ? (runs.texts ?? runs.with) : redacted;
   return handlerEntry({ ...handler, runs: { ...runs, use, with: options } });
 }
 

@@ -1,8 +1,9 @@
-import { readFile, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import type { Tags } from '@tserf/core';
 import {
   byCodePoint,
   errorCode,
+  readTextFile,
   replaceFile,
   systemErrorText,
   withRemedy,
@@ -48,8 +49,8 @@ export async function writeTagsFile(path: string, tags: Tags): Promise<void> {
 async function textOf(path: string): Promise<string | undefined> {
   try {
     const { size } = await stat(path);
-    // The decoder removes a byte order mark, which some editors write.
-    if (size <= sizeLimitBytes) return new TextDecoder().decode(await readFile(path));
+    // The agent writes this file too, and a tag from a client may have any character.
+    if (size <= sizeLimitBytes) return await readTextFile(path, 'none');
   } catch (cause) {
     const code = errorCode(cause);
     if (code === 'ENOENT') return undefined;

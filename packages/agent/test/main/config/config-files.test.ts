@@ -150,7 +150,7 @@ test('a syntax error has a position', async () => {
   const path = await write('a.json', '{"a" 1}');
 
   expect(await failure([path])).toMatchObject({
-    message: `Error decoding '${path}': ${path}:1:6: expected KEY: VALUE`,
+    message: `Error decoding '${path}': ${path}:1:6: a comma or a colon is missing before this`,
   });
 });
 

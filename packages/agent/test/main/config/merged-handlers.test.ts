@@ -130,16 +130,16 @@ test('an error in merged options is reported with its original file and line', a
   const b = await entry(
     'b.yaml',
     'with:',
-    '  apps: { blog: { dir: 5 } }',
-    '  files: [{ path: 5 }]',
+    '  apps: { blog: { dir: [] } }',
+    '  files: [{ path: [] }]',
   );
   await entry('c.yaml', 'with: { apps: { wiki: { dir: /wiki } }, files: [{ path: /c }] }');
 
   expect((await checkConfigFiles([dir])).map(({ problems }) => problems)).toEqual([
     [],
     [
-      `${b}:4:21: 'handlers[0].with.apps.blog.dir' must be a string, got a number`,
-      `${b}:5:15: 'handlers[0].with.files.0.path' must be a string, got a number`,
+      `${b}:4:21: 'handlers[0].with.apps.blog.dir' must be a string, got a list`,
+      `${b}:5:15: 'handlers[0].with.files.0.path' must be a string, got a list`,
     ],
     [],
   ]);

@@ -8,7 +8,7 @@ import { checkConfigFiles } from '../../../src/main/config/check-files.js';
 const mistakes: Readonly<Record<string, string>> = {
   'bare-duration.yaml':
     '1:17: \'retry_interval\' must be a duration such as "30s", got the number 30',
-  'comment.json': '1:1: comments must start with "#"',
+  'comment.json': '1:1: JSON has no comments: remove it, or use a .yaml file',
   'duration-without-unit.yaml':
     '1:17: \'retry_interval\': time: missing unit in duration "30" (example: 30s)',
   'empty.json': '1:1: the file is empty',
@@ -60,7 +60,7 @@ const mistakes: Readonly<Record<string, string>> = {
   'text-for-boolean.yaml': "1:21: 'leave_on_terminate' must be true or false, got a string",
   'text-for-list.yaml': "1:13: 'start_join' must be a list of strings, got a string",
   'text-for-number.json': "2:15: 'protocol' must be a number, got a string",
-  'torn.json': '1:11: the closing quote is missing',
+  'torn.json': '1:15: the closing quote is missing',
   'unknown-key.yaml': "2:1: 'nodename' is not a known key, did you mean 'node_name'?",
   'yaml-1.1.yaml':
     '2:1: %YAML 1.1 is not supported: remove the line or write %YAML 1.2 (note that YAML 1.2 reads yes, no and 010 differently)',

@@ -154,7 +154,7 @@ describe('an agent', () => {
       'a.yaml:4:7: ${env:constructor} cannot be resolved: the variable is not set',
       'a.yaml:5:7: ${file:no} cannot be resolved: cannot read no: no such file or directory',
       'a.yaml:6:7: ${file:empty} cannot be resolved: the file is empty',
-      'a.yaml:7:7: ${file:random} cannot be resolved: the file is not UTF-8 text',
+      'a.yaml:7:7: ${file:random} cannot be resolved: cannot read random: line 1 is not UTF-8 (save the file as UTF-8)',
     ]);
   });
 

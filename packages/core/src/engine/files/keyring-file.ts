@@ -1,7 +1,8 @@
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { errorCode, systemErrorText } from '../../common/error-text.js';
+import { errorCode, errorText, systemErrorText } from '../../common/error-text.js';
 import { withRemedy } from '../../common/remedy.js';
+import { decodeText } from '../../common/text.js';
 import { decodeKeyText, KeyTextError } from '../../wire/key-text.js';
 import { Keyring, KeyringError } from '../../wire/keyring.js';
 
@@ -18,7 +19,7 @@ export interface KeyringFile {
 }
 
 /** Enough for thousands of keys. Anything larger can't be a keyring. */
-const fileLimitBytes = 1024 * 1024;
+export const keyringLimitBytes = 1024 * 1024;
 
 /**
  * Reads a keyring file, which is a JSON array of base64 keys with the primary key first
@@ -47,9 +48,9 @@ async function readText(path: string): Promise<string> {
     const error = new KeyringFileError(`stat ${path}: ${systemErrorText(cause)}`, { cause });
     throw errorCode(cause) === 'ENOENT' ? withRemedy(error, missingRemedy(path)) : error;
   });
-  if (size > fileLimitBytes) {
+  if (size > keyringLimitBytes) {
     throw new KeyringFileError(
-      `Failed to read keyring file: ${path} is ${size} bytes, over the limit of ${fileLimitBytes}`,
+      `Failed to read keyring file: ${path} is ${size} bytes, over the limit of ${keyringLimitBytes}`,
     );
   }
   const bytes = await readFile(path).catch((cause: unknown) => {
@@ -60,8 +61,11 @@ async function readText(path: string): Promise<string> {
       'it must be a file that this user can read',
     );
   });
-  // TextDecoder strips the byte order mark that some editors write.
-  return new TextDecoder().decode(bytes);
+  try {
+    return decodeText(bytes);
+  } catch (cause) {
+    throw new KeyringFileError(`Failed to decode keyring file: ${errorText(cause)}`, { cause });
+  }
 }
 
 function decodeTexts(json: string): string[] {

@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(dir, { recursive: true }));
 
-async function fileOf(content: string): Promise<string> {
+async function fileOf(content: string | Buffer): Promise<string> {
   const path = join(dir, 'keyring');
   await writeFile(path, content);
   return path;
@@ -89,3 +89,9 @@ test('a missing file, a directory and a file that is too large have different me
 function escaped(text: string): string {
   return text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 }
+
+test('a file that PowerShell has written is read', async () => {
+  const path = await fileOf(Buffer.from(`\ufeff${jsonOf(first)}\r\n`, 'utf16le'));
+
+  expect(await readKeyringFile(path)).toEqual({ keys: [first], count: 1 });
+});

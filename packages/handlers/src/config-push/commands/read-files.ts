@@ -1,6 +1,7 @@
-import { readFile, stat } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { basename, posix } from 'node:path';
-import { systemErrorText } from '@tserf/agent/experimental';
+import { readAtMost, systemErrorText } from '@tserf/agent/experimental';
 import { CommandError } from '@tserf/command';
 import {
   FileSet,
@@ -66,10 +67,12 @@ export async function readFiles(
   const files: LocalFile[] = [];
   for (const source of sources) {
     const stats = await statOf(source);
-    budget.spend(source, stats.size);
-    const bytes = await readFile(source).catch((error) => {
+    // A pipe has no size, so the budget is spent on what has been read.
+    const bytes = await readAtMost(createReadStream(source), limits.maxBytes).catch((error) => {
       throw unreadable(source, error);
     });
+    if (bytes === undefined) throw budget.sizeError(source);
+    budget.spend(source, bytes.length);
     const path =
       sources.length > 1 ? posix.join(posix.dirname(resource), basename(source)) : resource;
     // The mode of a pipe is meaningless, and so is that of the deleted file behind a here-document.

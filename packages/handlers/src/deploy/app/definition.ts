@@ -1,9 +1,14 @@
 // The options that travel with a release, in its `tserf.yaml`. See docs/reference/app-definition.md.
 
-import { addressAsUrl, formatGoDuration, parseOptionsFile } from '@tserf/agent/experimental';
+import {
+  addressAsUrl,
+  decodeText,
+  formatGoDuration,
+  parseOptionsFile,
+} from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 import { healthPathOf, withPort } from './health-path.js';
-import { checkSchedules } from './job-schedules.js';
+import { checkSchedules, type Origin } from './job-schedules.js';
 import { definitionFile, mainProcessOf, webProcess } from './names.js';
 import {
   type AppOptions,
@@ -81,10 +86,15 @@ export const writtenDefinitionSchema = z
 
 export type Definition = Readonly<z.output<typeof writtenDefinitionSchema>>;
 
-/** @throws {TserfError} With the line and column of each problem. */
-export async function parseDefinition(bytes: Uint8Array): Promise<Definition> {
-  const text = new TextDecoder().decode(bytes);
-  const schema = definitionSchema.superRefine(checkSchedules);
+/** @throws {TserfError | TextError} With the line of each problem. */
+export async function parseDefinition(
+  bytes: Uint8Array,
+  origin: Origin = 'submitted',
+): Promise<Definition> {
+  const text = decodeText(bytes, origin === 'stored' ? 'none' : 'all-but-comments');
+  const schema = definitionSchema.superRefine((layer, context) =>
+    checkSchedules(layer, context, origin),
+  );
   return (await parseOptionsFile(definitionFile, text, schema)) as Definition;
 }
 

@@ -22,7 +22,7 @@ export async function fetchDefinition(
 ): Promise<Definition | undefined> {
   const files = await step.fetchFiles();
   const bytes = await files.readFile(definitionFile, definitionLimitBytes);
-  const definition = bytes && (await parseDefinition(bytes).catch(blameVersion));
+  const definition = bytes && (await parseDefinition(bytes, 'stored').catch(blameVersion));
   if (isDeepStrictEqual(definition && Object.keys(definition), definedOptionsOf(version)))
     return definition;
   throw new StepError(

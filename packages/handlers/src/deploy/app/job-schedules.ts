@@ -9,13 +9,20 @@ export const jobCronPattern = /^\s*(@\w+|\S+(\s+\S+){4})\s*$/;
 
 type Schedules = Readonly<Record<string, { readonly cron: string; readonly timezone: string }>>;
 
+/** Whether a person has just written something, or it has been signed, and must keep working. */
+export type Origin = Parameters<typeof cronProblem>[2];
+
 /**
- * Reports the first invalid schedule, because each one can be slow to detect. Only new input is
- * checked, so that a record stays readable if a time zone or the syntax of cron changes.
+ * Reports the first invalid schedule, because each one can be slow to detect. Records are not
+ * checked, so that they stay readable if a time zone or the syntax of cron changes.
  */
-export function checkSchedules({ jobs = {} }: { jobs?: Schedules }, context: z.RefinementCtx) {
+export function checkSchedules(
+  { jobs = {} }: { jobs?: Schedules },
+  context: z.RefinementCtx,
+  origin: Origin = 'submitted',
+) {
   for (const [name, { cron, timezone }] of Object.entries(jobs).slice(0, jobLimit)) {
-    const problem = jobCronPattern.test(cron) ? cronProblem(cron, timezone) : undefined;
+    const problem = jobCronPattern.test(cron) ? cronProblem(cron, timezone, origin) : undefined;
     if (problem === undefined) continue;
     const { key, message } = problem;
     context.addIssue({ code: 'custom', path: ['jobs', name, key], message });

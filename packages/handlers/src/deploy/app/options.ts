@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { serviceLimit } from '@tserf/agent/experimental';
 import { duration, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 import { absolutePath } from '../../shared/absolute-path.js';
@@ -80,7 +81,9 @@ export type Job = Readonly<z.output<typeof jobSchema>>;
 
 const portSchema = z.int().min(1).max(65_535).optional();
 
-const pathsSchema = z.array(z.string().transform((path) => path.replace(/(?<=.)\/$/, ''))).max(100);
+const pathsSchema = z
+  .array(z.string().transform((path) => path.replace(/^\.\/(?=[^/])|(?<=.)\/$/g, '')))
+  .max(100);
 
 const installSchema = z.strictObject(
   {
@@ -398,6 +401,10 @@ export const optionsSchema = z
       ),
     apps: z
       .record(appNameSchema, entrySchema)
+      .refine(
+        (apps) => Object.keys(apps).length <= serviceLimit,
+        `must have at most ${serviceLimit} apps`,
+      )
       .default({})
       .describe(
         'The apps that may be deployed to this node, by name. Unless an app has `dir` or `image`, tserf runs it as its `tserf.yaml` says, so `shop: {}` is enough. Options that are set here override that file. An agent with no apps can only coordinate deploys.',

@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { TextError } from '@tserf/agent/experimental';
 import { TserfError, z } from '@tserf/agent/plugin';
 import { CommandError, defineCommand, printLine } from '@tserf/command';
 import type { FileSet } from '@tserf/rollout/commands';
@@ -49,6 +50,7 @@ export async function definitionContent(files: FileSet): Promise<Content> {
     );
   const bytes = Buffer.concat(entry.sha256.map((hash) => files.read(hash)));
   const definition = await parseDefinition(bytes).catch((error) => {
+    if (error instanceof TextError) throw refusal(`${definitionFile}: ${error.message}`);
     if (!(error instanceof TserfError)) throw error;
     throw refusal(`${error.message}\n(The file can have ${definableOptions.join(', ')}.)`);
   });

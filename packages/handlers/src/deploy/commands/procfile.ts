@@ -1,4 +1,4 @@
-import { memberSelector } from '@tserf/agent/experimental';
+import { decodeText, memberSelector } from '@tserf/agent/experimental';
 import { CommandError, type RpcClient } from '@tserf/command';
 import type { Patterns } from '@tserf/command/experimental';
 import type { FileSet } from '@tserf/rollout/commands';
@@ -19,7 +19,7 @@ export async function refuseProcfile(
   const entry = entries.find(({ path }) => path === 'Procfile');
   if (entry?.type !== 'file' || entry.size > definitionLimitBytes) return;
   if (entries.some(({ path }) => path === definitionFile)) return;
-  const procfile = Buffer.concat(entry.sha256.map((hash) => files.read(hash))).toString();
+  const procfile = decodeText(Buffer.concat(entry.sha256.map((hash) => files.read(hash))), 'none');
   const definition = definitionFromProcfile(procfile);
   if (definition === undefined || !(await needsDefinition(client, app, to))) return;
   throw new CommandError(

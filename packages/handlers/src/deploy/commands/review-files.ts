@@ -44,6 +44,8 @@ export function reviewFiles(files: FileSet, dir: string | undefined): FilesRevie
       warnings.push(
         `unless the app's releases are private, every user of the nodes can read ${path}, which ${secret} (to prevent that, deploy it with mode 600)`,
       );
+    else if (mode & 0o100 && markedScript.test(start))
+      warnings.push(`${path} has a byte order mark, so it cannot be executed directly`);
     else if (mode & 0o100 && /^#!.*\r\n/.test(start))
       warnings.push(`${path} has Windows line endings, so it cannot be executed directly`);
   }
@@ -52,11 +54,16 @@ export function reviewFiles(files: FileSet, dir: string | undefined): FilesRevie
   return { refusal: refusalOf(refused), warnings };
 }
 
+/** The kernel looks for `#!` in the first two bytes. */
+const markedScript = /^(\xef\xbb\xbf#!|\xff\xfe#\0!)/;
+
 const secretAdvice = 'releases are not encrypted: use "tserf secret set" or "tserf push -secret"';
 
 function describeDefect(start: string): string | undefined {
   if (/^version https:\/\/git-lfs\.github\.com\/spec\/v1\r?\n/.test(start))
     return 'is a Git LFS pointer instead of the file (run "git lfs pull")';
+  if (markedScript.test(start) && /^.*\b(ba|da|k|z)?sh\b/.test(start.replaceAll('\0', '')))
+    return 'is a shell script with a byte order mark before "#!" (save it as UTF-8 without a BOM)';
   if (/^#!.*\b(ba|da|k|z)?sh\b.*\r\n/.test(start))
     return 'is a shell script with Windows line endings (convert it to LF, and set eol=lf in .gitattributes)';
   return undefined;

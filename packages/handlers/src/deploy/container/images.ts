@@ -52,7 +52,10 @@ export class Images {
     return this.#serialize(async () => {
       const output = await this.#pull(tagOf({ version, location }), signal);
       const digest = digestSchema.safeParse(/^Digest: (\S+)$/m.exec(output)?.[1]).data;
-      if (digest === undefined) throw new StepError("'docker pull' printed no digest");
+      if (digest === undefined)
+        throw new StepError(
+          "'docker pull' printed no digest (if 'docker' is Podman, install Docker: apps with 'image' need it)",
+        );
       const release = { version, location, content: { digest } };
       const previous = lookedUp.value;
       if (previous !== null && !isSameRelease(previous, release))

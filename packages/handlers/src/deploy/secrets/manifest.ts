@@ -17,7 +17,7 @@ import { secretsLimit } from './names.js';
 import { secretsContentSchema } from './protocol.js';
 
 /** Enough for the maximum number of secrets, each with the maximum number of recipients. */
-export const manifestLimits = { maxEntries: 2 * secretsLimit, maxBytes: 16 * 1_024 ** 2 };
+export const manifestLimits = { maxEntries: 2 * secretsLimit, maxBytes: 40 * 1_024 ** 2 };
 
 /** How long to wait for the files outside a step. */
 export const fetchTimeoutMs = 15_000;
@@ -47,7 +47,7 @@ export function namesIn(files: readonly { readonly path: string }[]): string[] {
   return files.flatMap(({ path }) => /^(\w+)\.age$/.exec(path)?.[1] ?? []);
 }
 
-/** Identifies an encrypted file. It is as long as a spec's ID, so that a hundred fit in a spec. */
+/** Identifies an encrypted file. It is as long as a spec's ID, so that all secrets fit in a spec. */
 export function digestOf(bytes: Uint8Array): string {
   return sha256Of(bytes).slice(0, 40);
 }

@@ -8,10 +8,10 @@ import { shortList } from '@tserf/agent/experimental';
 export const secretAction = 'secret';
 
 /** Maximum number of secrets of one app. */
-export const secretsLimit = 100;
+export const secretsLimit = 250;
 
 /** Linux refuses to start a process with a variable of more than 128 KiB. */
-const valueLimitBytes = 64 * 1_024;
+export const valueLimitBytes = 64 * 1_024;
 
 /**
  * The limit for all of an app's secrets combined. By default, a process's arguments and environment

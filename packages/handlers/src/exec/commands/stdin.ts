@@ -3,7 +3,7 @@ import { TserfError } from '@tserf/agent/plugin';
 import { CommandError, choice, type FlagTable, type Io, printLine } from '@tserf/command';
 
 /** The input and the signed command must fit in one query together. */
-const limitBytes = 32 * 1_024;
+export const stdinLimitBytes = 32 * 1_024;
 
 /**
  * An inherited pipe may never be closed, which is indistinguishable from a slow producer. Fail
@@ -40,10 +40,10 @@ export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise
   try {
     for await (const chunk of input) {
       bytes = Buffer.concat([bytes, chunk]);
-      if (bytes.length > limitBytes)
+      if (bytes.length > stdinLimitBytes)
         throw new TserfError(
           'TOO_LARGE',
-          `it is larger than ${limitBytes / 1_024} KiB (send a file with "tserf push")`,
+          `it is larger than ${stdinLimitBytes / 1_024} KiB (send a file with "tserf push")`,
         );
       timer?.cancel();
       timer = watch();

@@ -1,6 +1,6 @@
 import { groupBy } from '../../shared/group-by.js';
 import type { IncidentChange } from '../channels/channel.js';
-import type { Changes, Opening } from './alerter.js';
+import type { Changes, Closing, Opening } from './alerter.js';
 import type { Entry, Ledger } from './ledger.js';
 import { bySeverity, isWarning, keyOf, type Subject } from './subject.js';
 
@@ -22,15 +22,12 @@ export interface Effects {
 export function effectsOf(
   { opened, closed }: Changes,
   ledger: Ledger,
-  wallMs: number,
+  { wallMs, cluster }: { readonly wallMs: number; readonly cluster: string | undefined },
   describe: (alerts: readonly Opening[]) => readonly string[],
 ): Effects {
   const nextMs = (subject: Subject) =>
     Math.max(wallMs, (ledger.entry(keyOf(subject))?.atMs ?? 0) + 1);
   const entries: Entry[] = closed.map(({ subject }) => ({ subject, atMs: nextMs(subject) }));
-  const resolved = closed
-    .map(({ subject }) => ({ key: keyOf(subject), severity: severityOf(subject) }))
-    .filter(({ key }) => ledger.entry(key)?.alert?.incident === key);
 
   const closedKeys = new Set(closed.map(({ subject }) => keyOf(subject)));
   const openedKeys = new Set(opened.map(({ subject }) => keyOf(subject)));
@@ -46,15 +43,40 @@ export function effectsOf(
     const worst = group[0].subject;
     const key = keyOf(worst);
     const summary = describe(group).join('; ');
-    incidents.push({ key, action: 'trigger', severity: severityOf(worst), summary });
+    incidents.push({ key, cluster, action: 'trigger', severity: severityOf(worst), summary });
     for (const { subject, isFlapping, isInDoubt } of group) {
-      const alert = { incident: key, isFlapping, ...(isInDoubt && { isInDoubt }) };
+      const alert = {
+        incident: key,
+        isFlapping,
+        ...(isInDoubt && { isInDoubt }),
+        ...(cluster && { cluster }),
+      };
       entries.push({ subject, atMs: nextMs(subject), alert });
     }
   }
-  for (const incident of resolved)
-    incidents.push({ ...incident, action: 'resolve', summary: 'resolved' });
+  incidents.push(...closed.flatMap((each) => resolutionsOf(each, ledger, cluster)));
   return { incidents, entries };
+}
+
+/** Resolving an incident that doesn't exist has no effect. */
+function resolutionsOf(
+  { subject, wasReported }: Closing,
+  ledger: Ledger,
+  cluster: string | undefined,
+): IncidentChange[] {
+  const key = keyOf(subject);
+  const { alert } = ledger.entry(key) ?? {};
+  // A delivery that has failed may still have arrived, if only its response was lost.
+  if (wasReported && alert?.incident !== key) return [];
+  // An alert without a name is from before the cluster had one, or has passed through tserf 0.1.
+  const names = new Set(wasReported ? [alert?.cluster, cluster] : [cluster]);
+  const change = {
+    key,
+    action: 'resolve',
+    severity: severityOf(subject),
+    summary: 'resolved',
+  } as const;
+  return [...names].map((name) => ({ ...change, cluster: name }));
 }
 
 function severityOf(subject: Subject): IncidentChange['severity'] {

@@ -43,6 +43,8 @@ const entrySchema = z.object({
       isFlapping: z.boolean(),
       /** Set if the message said only that a service may be down. */
       isInDoubt: z.boolean().optional(),
+      /** The name of the cluster in the incident's key, if it has one. */
+      cluster: z.string().max(1_024).optional(),
     })
     .optional(),
 });

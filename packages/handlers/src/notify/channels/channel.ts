@@ -4,6 +4,8 @@ import { TserfError } from '@tserf/agent/plugin';
 export interface Report {
   /** Human-readable lines, most important first. */
   readonly lines: readonly string[];
+  /** The name of the cluster, which precedes the text. */
+  readonly cluster?: string | undefined;
   /** The same information, for services that track open incidents. */
   readonly incidents: readonly IncidentChange[];
 }
@@ -11,6 +13,8 @@ export interface Report {
 export interface IncidentChange {
   /** Identifies the incident, whichever node sends the change. */
   readonly key: string;
+  /** Keeps the incident apart from those of other clusters that use the same service. */
+  readonly cluster?: string | undefined;
   readonly action: 'trigger' | 'resolve';
   readonly severity: 'critical' | 'warning';
   readonly summary: string;

@@ -1,4 +1,6 @@
 import type { Socket } from 'node:net';
+import { hostname } from 'node:os';
+import { domainToASCII } from 'node:url';
 import { connectTcp, joinHostPort, reasonOf, tlsOptions } from '@tserf/agent/experimental';
 import { localPath, TserfError, z } from '@tserf/agent/plugin';
 import { type Channel, shortBytes } from './channel.js';
@@ -69,8 +71,8 @@ export function mail(options: MailOptions, node: string): Channel {
     name: `mail (${joinHostPort(host, port)})`,
     isIncident: false,
     publicId: JSON.stringify([to].flat().sort()),
-    async send({ lines }, { isShort = false, signal }) {
-      const message = messageOf(lines, { limit: isShort ? shortBytes : undefined });
+    async send({ lines, cluster }, { isShort = false, signal }) {
+      const message = messageOf(lines, { limit: isShort ? shortBytes : undefined, cluster });
       const { createTransport } = await import('nodemailer');
       const socket = await connectTcp({ host, port }, { signal });
       try {
@@ -105,6 +107,7 @@ async function transportOptions(socket: Socket, options: MailOptions) {
   const isLocalRelay = isLocal && !startsWithTls && user === undefined && ca === undefined;
   return {
     connection: socket,
+    name: greetingName(options.from),
     host,
     port,
     secure: startsWithTls,
@@ -114,6 +117,12 @@ async function transportOptions(socket: Socket, options: MailOptions) {
     tls: await tlsOptions(host, { caFile: ca, insecure: insecure || isLocalRelay }),
     ...(user !== undefined && { auth: { user, pass: password ?? '' } }),
   };
+}
+
+/** The library would greet as `[127.0.0.1]` if the host's name has no domain, which relays refuse. */
+function greetingName(from: string): string {
+  const domain = /@([^\s@>]+\.[^\s@>]+)>?\s*$/.exec(from)?.[1];
+  return hostname().includes('.') || domain === undefined ? hostname() : domainToASCII(domain);
 }
 
 function isToThisMachine({ localAddress, remoteAddress }: Socket): boolean {

@@ -71,8 +71,8 @@ export function webhook(type: string, post: Post, node: string): Channel {
     name: `${type} (${host})`,
     isIncident,
     publicId: post.publicId,
-    async send({ lines, incidents }, { isShort = false, signal }) {
-      const form = { limit: isShort ? shortBytes : limit, plain };
+    async send({ lines, incidents, cluster }, { isShort = false, signal }) {
+      const form = { limit: isShort ? shortBytes : limit, plain, cluster };
       if (!isIncident) return send(messageOf(lines, form), signal);
       for (const incident of incidents)
         await send(messageOf([incident.summary], form), signal, incident);

@@ -5,6 +5,16 @@ import type { Message } from './message.js';
 
 const liquid = new Liquid({ ownPropertyOnly: true, strictFilters: true, templates: {} });
 
+/**
+ * Keeps a chat from reading text as Markdown, a mention such as `@channel`, or one of Slack's tags.
+ * A backslash doesn't stop the last two, so they get a zero-width space.
+ */
+liquid.registerFilter('escape_markdown', (text) =>
+  String(text)
+    .replace(/[\\*`~]|(?<=\])[([]|(?<![\p{L}\d])_|_(?![\p{L}\d])/gu, '\\$&')
+    .replace(/(?<![\p{L}\d])@|<(?=\S)/gu, '$&\u200b'),
+);
+
 /** The variables available in templates. */
 export interface Variables extends Message {
   /** The name of this node. */

@@ -40,7 +40,8 @@ export const webhooks = {
   discord: httpUrl
     .transform(
       (url): Post => ({
-        url,
+        // Without `wait`, Discord confirms even a message that it fails to save.
+        url: withParameter(url, 'wait', 'true'),
         // This flag suppresses link previews.
         body: ({ text }) => ({ content: text, allowed_mentions: { parse: [] }, flags: 4 }),
         limit: 2_000,
@@ -107,7 +108,10 @@ export const webhooks = {
         body: ({ text, node }, incident) => ({
           routing_key: key,
           event_action: incident?.action,
-          dedup_key: `tserf ${incident?.key}`.slice(0, 255),
+          dedup_key: ['tserf', incident?.cluster && `[${incident.cluster}]`, incident?.key]
+            .filter(Boolean)
+            .join(' ')
+            .slice(0, 255),
           payload: { summary: text, source: node, severity: incident?.severity },
         }),
         limit: 1_024,
@@ -122,9 +126,9 @@ export const webhooks = {
         'The URL to post to. Credentials in the URL are sent using Basic authentication.',
       ),
       body: template
-        .default({ text: '{{ text }}' })
+        .default({ text: '{{ text | escape_markdown }}' })
         .describe(
-          'The request body: a string or any JSON value. Strings are Liquid templates with the variables `title`, `text` and `node`.',
+          'The request body: a string or any JSON value. Strings are Liquid templates with the variables `title`, `text` and `node`, and the filter `escape_markdown`.',
         ),
       headers: z
         .record(headerName, headerValue)
@@ -140,3 +144,9 @@ export const webhooks = {
     )
     .describe('Posts messages to any URL. The default body works with Mattermost and Rocket.Chat.'),
 };
+
+function withParameter(text: string, name: string, value: string): string {
+  const url = new URL(text);
+  url.searchParams.set(name, value);
+  return url.href;
+}

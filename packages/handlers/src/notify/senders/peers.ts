@@ -31,6 +31,8 @@ const stateSchema = z.object({
   isSending: z.boolean(),
   /** The hash of the node's ledger. */
   digest: z.string().max(64),
+  /** Whether the channel has asked the node to wait. */
+  isPaused: z.boolean().default(false),
 });
 
 const requestSchema = stateSchema.extend({ isInReturn: z.boolean() });
@@ -209,8 +211,8 @@ export class ChannelPeers {
   }
 }
 
-function peerContact(name: string, { fitness, isSending }: SenderState): Contact {
-  return { type: 'peer', peer: { name, fitness, isSending, isSilent: false } };
+function peerContact(name: string, { fitness, isSending, isPaused }: SenderState): Contact {
+  return { type: 'peer', peer: { name, fitness, isSending, isPaused, isSilent: false } };
 }
 
 function contactAfterError(before: Contact | undefined, error: unknown): Contact {
@@ -222,5 +224,5 @@ function contactAfterError(before: Contact | undefined, error: unknown): Contact
   }
   if (before === undefined) return { type: 'uncertain', askAgainMs: nowMs + secondChanceMs };
   if (before.type !== 'peer') return { type: 'stranger', askAgainMs: nowMs + secondChanceMs };
-  return { ...before, peer: { ...before.peer, isSending: false, isSilent: true } };
+  return { ...before, peer: { ...before.peer, isSending: false, isPaused: false, isSilent: true } };
 }

@@ -21,6 +21,7 @@ export interface SenderHost {
     'ask' | 'inventory' | 'log' | 'members' | 'onRequest' | 'request' | 'status' | 'supervise'
   >;
   readonly node: string;
+  readonly cluster?: string | undefined;
   /** The name of the request that this channel's senders exchange. */
   readonly requestName: string;
   /** False if this node cannot tell which others have the channel, and so sends on its own. */
@@ -75,6 +76,8 @@ export class Sender {
   #isFailing = false;
   #isSending = false;
   #retryAtMs = 0;
+  /** Until when the channel has asked this node to wait. */
+  #pausedUntilMs = 0;
   #syncedAtMs = performance.now();
 
   constructor(channel: Channel, ledger: SavedLedger, host: SenderHost) {
@@ -92,6 +95,7 @@ export class Sender {
         fitness: this.#fitness,
         isSending: this.#isSending,
         digest: ledger.digest,
+        isPaused: performance.now() < this.#pausedUntilMs,
       }),
       ledger,
     });
@@ -117,7 +121,7 @@ export class Sender {
    */
   async test(report: Report): Promise<string | undefined> {
     const problem = await withSignal([], sendLimitMs, (signal) =>
-      this.#channel.send(report, { signal }),
+      this.#channel.send({ ...report, cluster: this.#host.cluster }, { signal }),
     );
     this.#markSent(problem);
     return problem;
@@ -206,8 +210,11 @@ export class Sender {
   async #send({ changes, notices }: Due, status: ClusterStatus): Promise<void> {
     const subjects = changes.opened.map(({ subject }) => subject);
     const reasons = await askReasons(subjects, status, this.#host.context.ask);
-    const { incidents, entries } = effectsOf(changes, this.#ledger, Date.now(), (alerts) =>
-      alertLines(alerts, status, reasons),
+    const { incidents, entries } = effectsOf(
+      changes,
+      this.#ledger,
+      { wallMs: Date.now(), cluster: this.#host.cluster },
+      (alerts) => alertLines(alerts, status, reasons),
     );
     const lines = [
       ...alertLines(changes.opened, status, reasons),
@@ -239,7 +246,8 @@ export class Sender {
   }
 
   /** Resolves to true if the message was sent or dropped, and to false if it should be retried. */
-  async #deliver(report: Report, limitMs: number): Promise<boolean> {
+  async #deliver(content: Report, limitMs: number): Promise<boolean> {
+    const report = { ...content, cluster: this.#host.cluster };
     const channel = this.#channel;
     try {
       const problem = await withSignal([], limitMs, (signal) =>
@@ -260,6 +268,7 @@ export class Sender {
       if (isDropped) this.#host.delivered('dropped', `${problem}; the message was dropped`);
       else this.#host.delivered('failed', problem);
       const askedMs = error instanceof RetryLaterError ? error.waitMs : 0;
+      this.#pausedUntilMs = performance.now() + askedMs;
       if (!isDropped) this.#retryAtMs = performance.now() + Math.max(retryMs, askedMs);
       return isDropped;
     }
@@ -268,6 +277,7 @@ export class Sender {
   #markSent(problem: string | undefined): void {
     this.#isFailing = false;
     this.#retryAtMs = 0;
+    this.#pausedUntilMs = 0;
     this.#host.delivered('sent', problem && `${this.#channel.name}: ${problem}`);
   }
 }

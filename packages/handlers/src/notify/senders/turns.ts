@@ -21,6 +21,8 @@ export interface Candidate {
 /** Another node with the same channel, as of the last contact. */
 export interface Peer extends Candidate {
   readonly isSending: boolean;
+  /** Whether the channel has asked it to wait, which usually applies to all senders. */
+  readonly isPaused: boolean;
   /** Whether it failed to respond to the last request, even though it is listed as alive. */
   readonly isSilent: boolean;
 }
@@ -30,6 +32,9 @@ export const takeoverMs = 30_000;
 
 /** An isolated node takes about this long to see all the others fail. */
 const cutOffMs = 60_000;
+
+/** How long a node heeds another's pause, which may also be meant only for that node's address. */
+const pauseLimitMs = 300_000;
 
 /** The order in which nodes take turns. */
 export function byTurn(one: Candidate, other: Candidate): number {
@@ -45,5 +50,6 @@ export function byTurn(one: Candidate, other: Candidate): number {
 export function waitMsOf(self: Candidate, peers: readonly Peer[]): number {
   const ahead = peers.filter((peer) => peer.isSending || byTurn(peer, self) < 0);
   const mayBeCutOff = peers.length > 0 && peers.every(({ isSilent }) => isSilent);
-  return Math.max(ahead.length * takeoverMs, mayBeCutOff ? cutOffMs : 0);
+  const pauseMs = peers.some(({ isPaused }) => isPaused) ? pauseLimitMs : 0;
+  return pauseMs + Math.max(ahead.length * takeoverMs, mayBeCutOff ? cutOffMs : 0);
 }

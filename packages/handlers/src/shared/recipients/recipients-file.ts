@@ -1,7 +1,13 @@
-import { appendFile, mkdir, readFile } from 'node:fs/promises';
+import { appendFile, mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { errorCode, errorText, expandHome, readJson } from '@tserf/agent/experimental';
+import {
+  errorCode,
+  errorText,
+  expandHome,
+  readJson,
+  readTextFile,
+} from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
@@ -53,7 +59,7 @@ export async function addRecipients(file: string, recipients: readonly Recipient
 }
 
 function textOf(file: string): Promise<string> {
-  return readFile(file, 'utf8').catch((error) => {
+  return readTextFile(file, 'all-but-comments').catch((error) => {
     if (errorCode(error) === 'ENOENT') return '';
     throw new CommandError(`cannot read the recipients: ${errorText(error)}`);
   });

@@ -11,7 +11,7 @@ import { TserfError } from '@tserf/agent/plugin';
 export const recipientsLimit = 1_000;
 
 /** Kept small, because nodes decrypt on their main thread. */
-const secretLimitBytes = 1_024 ** 2;
+export const secretLimitBytes = 1_024 ** 2;
 
 const hintOf = (key: string) => createHash('sha256').update(key).digest('base64url').slice(0, 4);
 

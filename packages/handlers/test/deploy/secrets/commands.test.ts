@@ -58,7 +58,7 @@ beforeAll(async () => {
     nodes: [{ name: 'balancer', options: {} }, 'web-1'],
     optionsFor: ({ name, dir }) =>
       name === 'web-1'
-        ? appsIn(dir, 'roles', 'shop', 'known', 'gone', 'killed', 'racing', 'lied', 'busy')
+        ? appsIn(dir, 'roles', 'shop', 'known', 'gone', 'killed', 'racing', 'lied', 'busy', 'large')
         : appsIn(dir, 'shop'),
     operators: [ada, keeper, ci, bob],
     // Use `lan`, because with the `local` profile, members on a busy machine declare each other
@@ -328,4 +328,18 @@ test('an expired signer cannot add a secret to an app that the nodes know', {
   expect(await forge('known/secrets')).toMatchObject([
     { output: { status: 'rejected', message: expect.stringContaining('has an expiry') } },
   ]);
+});
+
+test('an env file can have 250 secrets with long names, and later changes keep them', {
+  timeout: timeoutMs,
+}, async () => {
+  const names = Array.from({ length: 249 }, (_, index) => `SETTING_${index}`.padEnd(32, 'X'));
+  const set = (input: string) => secret(`set large -env-file=- ${accept}`, { input });
+
+  expect(await set(names.map((name) => `${name}=a\n`).join(''))).toMatchObject({ code: 0 });
+  expect(await set('A=a')).toMatchObject({ code: 0 });
+  await release('large');
+
+  expect(startsOn(cluster.node('web-1'), 'large')).toEqual(['a']);
+  expect(await set('B=b')).toMatchObject(exitsWith(1, 'at most 250 secrets'));
 });

@@ -1,5 +1,7 @@
 import { recordIo } from '@tserf/command/testing';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { cpuRatio } from '../../../../core/test/cpu-time.js';
 import { parseEnvFile } from '../../../src/deploy/commands/secret/env-file.js';
 import { askForValues, readEnvFile } from '../../../src/deploy/commands/secret/read-values.js';
 import { nameProblem } from '../../../src/deploy/secrets/names.js';
@@ -34,6 +36,7 @@ test.each([
   ['B="sword:$A@db"', 'does not expand'],
   ['B=$(cat swordfish)', 'does not expand'],
   ['B=`swordfish`', 'backticks'],
+  ['B=\u201csword fish\u201d', 'curly quotes'],
   ['B=sword\\ fish', 'backslash'],
   ['B="encrypted:swordfish"', 'decrypt'],
   ['B=ENC[AES256_GCM,data:swordfish]', 'decrypt'],
@@ -78,7 +81,7 @@ test('one trailing newline is stripped from standard input', async () => {
 
 test.each([
   ['empty', '\n'],
-  ['without NUL', 'a\0b'],
+  ['binary data needs base64', 'a\0b'],
   ['UTF-8', Uint8Array.of(255)],
   ['larger than 64 KiB', 'x'.repeat(65_537)],
   ['too large', 'x'.repeat(2_000_000)],
@@ -104,3 +107,42 @@ test.each(['', '1A', 'A-B', '__proto__', '.grant', 'HOME', 'DEPLOY_APP', 'LD_PRE
   'a secret cannot be named %j',
   (name) => expect(nameProblem(name)).toBeDefined(),
 );
+
+test('any values survive an env file that quotes them, whatever its line endings', async () => {
+  const value = fc.string({ unit: fc.constantFrom(...'a é#$=\\"\'`\t\n') });
+  const quoted = (text: string) => `"${text.replace(/["\\$]/g, '\\$&').replaceAll('\n', '\\n')}"`;
+  const values = fc.dictionary(fc.stringMatching(/^X[A-Z_]{0,5}$/), value);
+  const layouts = fc.tuple(
+    fc.constantFrom('', 'export ', '  '),
+    fc.constantFrom('\n', '\r\n', ' # a\n\n'),
+  );
+  await fc.assert(
+    fc.property(values, layouts, (given, [start, end]) => {
+      const lines = Object.entries(given).map(
+        ([name, text]) => `${start}${name}=${quoted(text)}${end}`,
+      );
+
+      expect([...parseEnvFile(lines.join(''), '.env')]).toEqual(Object.entries(given));
+    }),
+  );
+});
+
+test('any text is an env file, or is refused with a line and without its content', async () => {
+  const pieces = fc.constantFrom('A=', 'B=', 'swordfish.', ...' "\'\\#$=\n\r');
+  await fc.assert(
+    fc.property(fc.array(pieces), (parts) => {
+      try {
+        for (const name of parseEnvFile(parts.join(''), '.env').keys())
+          expect(name).toMatch(/^[AB]$/);
+      } catch (error) {
+        expect(String(error)).toMatch(/^CommandError: \.env, line \d+: (?!.*swordfish)/);
+      }
+    }),
+  );
+});
+
+test('spaces in a value take no longer than letters', async () => {
+  const parse = (filler: string) => () => parseEnvFile(`A=a${filler.repeat(60_000)}b`, '.env');
+
+  expect(await cpuRatio(parse(' '), parse('a'))).toBeLessThan(20);
+});

@@ -105,13 +105,27 @@ async function* contentOf(zip: ZipFile, entry: Entry, name: string): AsyncGenera
   if (checksum !== entry.crc32) throw damaged('wrong checksum', name);
 }
 
+/** The ID of the extra field in which Info-ZIP and 7-Zip repeat a name in UTF-8. */
+const unicodePathField = 0x7075;
+
 /**
  * Decodes an entry's name. macOS and Info-ZIP write UTF-8 without setting the UTF-8 flag, and
- * Windows PowerShell uses backslashes.
+ * Windows PowerShell uses backslashes. Windows Explorer uses the computer's code page, and doesn't say
+ * which that is.
  */
 function nameOf({ fileNameRaw, generalPurposeBitFlag, extraFields }: Entry): string {
   const utf8Flag = isUtf8(fileNameRaw) ? 0x800 : 0;
-  return getFileNameLowLevel(generalPurposeBitFlag | utf8Flag, fileNameRaw, extraFields, false);
+  const name = getFileNameLowLevel(
+    generalPurposeBitFlag | utf8Flag,
+    fileNameRaw,
+    extraFields,
+    false,
+  );
+  if (utf8Flag !== 0 || extraFields.some(({ id }) => id === unicodePathField)) return name;
+  throw new TserfError(
+    'INVALID',
+    `the name ${name.replace(/[^ -~]/g, '?')} is not in UTF-8: deploy the directory, or pack it with tar or Compress-Archive`,
+  );
 }
 
 function damaged(reason: unknown, name?: string): Error {

@@ -4,7 +4,7 @@ import { nameProblem } from '../../secrets/names.js';
 const ignoredLine = /[ \t]*(#.*)?(\n|$)/y;
 
 const assignment =
-  /[ \t]*(?:export[ \t]+)?([^\s=]+)[ \t]*=(?:[ \t]*'([^']*)'|[ \t]*"((?:[^"\\]|\\[\s\S])*)"|(?![ \t]*['"])(.*?))(?:[ \t]+#.*|[ \t]*)(?:\n|$)/y;
+  /[ \t]*(?:export[ \t]+)?([^\s=]+)[ \t]*=(?:[ \t]*'([^']*)'|[ \t]*"((?:[^"\\]|\\[\s\S])*)"|(?![ \t]*['"])(.*))(?:[ \t]+#.*|[ \t]*)(?:\n|$)/y;
 
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
@@ -38,12 +38,13 @@ export function parseEnvFile(
     const fail = (problem: string) =>
       new CommandError(`${file}, line ${text.slice(0, offset).split('\n').length}: ${problem}`);
     if (match === undefined) throw fail('expected NAME=value, with matching quotes');
-    const [line, name = '', single, double, bare = ''] = match;
+    const [line, name = '', single, double, rest = ''] = match;
+    const bare = rest.replace(/[ \t]#.*/, '').trim();
     if (!/^[ \t]*(#|\n|$)/.test(line) && (names.length === 0 || names.includes(name))) {
       if (values.has(name)) throw fail(`${name} is set twice`);
-      const problem = nameProblem(name) ?? ambiguityOf(double, bare.trim());
+      const problem = nameProblem(name) ?? ambiguityOf(double, bare);
       if (problem !== undefined) throw fail(problem);
-      values.set(name, single ?? (double === undefined ? bare.trim() : unescaped(double)));
+      values.set(name, single ?? (double === undefined ? bare : unescaped(double)));
     }
     offset += line.length;
   }
@@ -57,6 +58,8 @@ function ambiguityOf(double: string | undefined, bare: string): string | undefin
     return `tserf does not expand variables or commands (write out the result or, ${literally})`;
   if (placeholder.test(double ?? bare))
     return `tserf cannot decrypt or look up this value (pipe the decrypted file to -env-file=- or, ${literally})`;
+  if (/^[\u201c\u201d\u201e\u2018\u2019]/.test(bare))
+    return `replace the curly quotes with straight ones (or, ${literally})`;
   if (/^`|\\/.test(bare))
     return `tools disagree about backticks and unquoted backslashes (${literally})`;
   return undefined;

@@ -1,8 +1,12 @@
-import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
-import { systemErrorText } from '@tserf/agent/experimental';
+import {
+  decodeText,
+  readAtMost,
+  systemErrorText,
+  type TextCheck,
+  TextError,
+} from '@tserf/agent/experimental';
 import { CommandError, type Io, printLine } from '@tserf/command';
-import { withoutByteOrderMark } from '../../../shared/windows-text.js';
 import { listNames, totalLimitBytes, valueProblem } from '../../secrets/names.js';
 import { parseEnvFile } from './env-file.js';
 
@@ -19,9 +23,8 @@ export type Values = ReadonlyMap<string, Uint8Array>;
  */
 export async function readEnvFile(file: string, names: readonly string[], io: Io): Promise<Values> {
   const source = file === '-' ? 'standard input' : file;
-  const bytes = await readAll(file === '-' ? io.input : createReadStream(file), source);
-  if (!isUtf8(bytes)) throw new CommandError(`${source} is not UTF-8 text`);
-  const all = parseEnvFile(bytes.toString(), source, names);
+  const stream = file === '-' ? io.input : createReadStream(file);
+  const all = parseEnvFile(await readText(stream, source, 'all-but-comments'), source, names);
   if (all.size === 0 && names.length === 0)
     throw new CommandError(`${source} does not set any variables`);
   const values = new Map<string, Uint8Array>();
@@ -63,8 +66,7 @@ function checkValue(name: string, value: Uint8Array): Uint8Array {
  * Reads a value from standard input, and strips the trailing newline that `echo` and editors add.
  */
 async function readInput({ input }: Io): Promise<Uint8Array> {
-  const bytes = await readAll(input, 'standard input');
-  return Buffer.from(bytes.toString('latin1').replace(/\r?\n$/, ''), 'latin1');
+  return Buffer.from((await readText(input, 'standard input', 'all')).replace(/\r?\n$/, ''));
 }
 
 async function prompt(name: string, onKey: NonNullable<Io['onKey']>, io: Io): Promise<Uint8Array> {
@@ -98,19 +100,13 @@ async function prompt(name: string, onKey: NonNullable<Io['onKey']>, io: Io): Pr
   return Buffer.from(typed.join(''));
 }
 
-async function readAll(stream: AsyncIterable<Uint8Array>, source: string): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  let sizeBytes = 0;
+async function readText(stream: AsyncIterable<Uint8Array>, source: string, check: TextCheck) {
   try {
-    for await (const chunk of stream) {
-      chunks.push(chunk);
-      sizeBytes += chunk.length;
-      if (sizeBytes > inputLimitBytes) break;
-    }
+    const bytes = await readAtMost(stream, inputLimitBytes);
+    if (bytes !== undefined) return decodeText(bytes, check);
   } catch (error) {
-    throw new CommandError(`cannot read ${source}: ${systemErrorText(error)}`);
+    const advice = error instanceof TextError ? '; binary data needs base64' : '';
+    throw new CommandError(`cannot read ${source}: ${systemErrorText(error)}${advice}`);
   }
-  if (sizeBytes > inputLimitBytes)
-    throw new CommandError(`${source} is too large to be used for secrets`);
-  return withoutByteOrderMark(Buffer.concat(chunks));
+  throw new CommandError(`${source} is too large to be used for secrets`);
 }
