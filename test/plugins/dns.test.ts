@@ -333,3 +333,22 @@ test('HAProxy finds all 20 servers with long names through SRV records', async (
   );
   await handler.stop();
 });
+
+test('a wildcard keeps no name from being written, and a name with a CNAME is skipped', async () => {
+  await bind.update(
+    'update add *.cluster.test 60 A 127.0.0.99',
+    'update add db.cluster.test 60 CNAME elsewhere.example.',
+  );
+  const members = ['web', 'db'].map((role, index) =>
+    testMember({ name: `${role}-1`, address: `127.0.0.${index + 2}`, tags: { role } }),
+  );
+
+  await using handler = await TestHandler.start(dns, { options: optionsFor(), members });
+
+  await eventually(() => expect(handler.problem).toContain('skipped'), { withinMs: longMs });
+  expect(handler.problem?.match(/'[\w.-]+' was skipped/g)).toEqual([
+    "'db.cluster.test' was skipped",
+  ]);
+  expect(await bind.dig('web.cluster.test')).toEqual(['127.0.0.2']);
+  expect(await bind.dig('db-1.node.cluster.test')).toEqual(['127.0.0.3']);
+});

@@ -6,10 +6,14 @@ import { type Answer, decode } from 'dns-packet';
 import type { UpdateOptions } from '../options.js';
 import { framed, messagesOf } from '../wire.js';
 import { explain } from './explain.js';
+import { unusedNameMessage } from './messages.js';
 import { sign, type TsigKey, verify } from './tsig.js';
 
 /** A server that sends nothing for this long is considered down. */
 const silenceLimitMs = 10_000;
+
+/** The response code YXDOMAIN. */
+const nameExists = 6;
 
 interface Waiting {
   readonly resolve: (response: Buffer) => void;
@@ -44,6 +48,16 @@ export class DnsConnection {
    * @throws {TserfError} If the server refuses the message or does not respond.
    */
   async ask(message: Buffer): Promise<Answer[]> {
+    return (await this.#send(message)).answers;
+  }
+
+  /** Whether a name has records of its own, and not only those of a wildcard. Throws like `ask`. */
+  async hasName(zone: string, name: string): Promise<boolean> {
+    return (await this.#send(unusedNameMessage(zone, name), nameExists)).code === nameExists;
+  }
+
+  /** @param expected A response code that is no error. */
+  async #send(message: Buffer, expected = 0): Promise<{ code: number; answers: Answer[] }> {
     const id = this.#nextId;
     this.#nextId = (id + 1) % 65_536;
     message.writeUInt16BE(id);
@@ -52,9 +66,10 @@ export class DnsConnection {
       const response = await this.#exchange(id, bytes);
       const report = verify(response, { key: this.#key, requestMac: mac });
       const { flags = 0, answers = [] } = decode(response);
-      const problem = explain(flags & 0x0f, report, this.#key);
+      const code = flags & 0x0f;
+      const problem = explain(code === expected ? 0 : code, report, this.#key);
       if (problem !== undefined) throw new TserfError('FAILED', problem);
-      return answers;
+      return { code, answers };
     } catch (cause) {
       const isTruncated = cause instanceof RangeError;
       const reason = isTruncated ? 'the server sent a malformed response' : systemErrorText(cause);

@@ -10,6 +10,7 @@ const updateOpcode = 5 << 11;
  * §2.5.4).
  */
 const classNone = 254;
+const typeAny = 255;
 
 export interface Change {
   readonly action: 'add' | 'delete';
@@ -26,6 +27,21 @@ export function updateMessage(zone: string, changes: readonly Change[]): Buffer 
   const header = encode({ flags: updateOpcode, questions: [{ name: zone, type: 'SOA' }] });
   header.writeUInt16BE(changes.length, 8);
   return Buffer.concat([header, ...changes.map(changeBytes)]);
+}
+
+/**
+ * Builds an update that changes nothing, and requires that a name has no records (RFC 2136 §2.4.5).
+ * Unlike a query, it isn't answered from a wildcard.
+ */
+export function unusedNameMessage(zone: string, name: string): Buffer {
+  const header = encode({ flags: updateOpcode, questions: [{ name: zone, type: 'SOA' }] });
+  header.writeUInt16BE(1, 6);
+  const prerequisite = changeBytes({
+    action: 'delete',
+    record: { type: 'NULL', name, data: Buffer.alloc(0) },
+  });
+  prerequisite.writeUInt16BE(typeAny, name.length + 2);
+  return Buffer.concat([header, prerequisite]);
 }
 
 /** Packs groups of changes into batches of one message each, never splitting a group. */

@@ -67,7 +67,7 @@ export class ZoneUpdater {
     this.#registered = undefined;
 
     const checked = [...desired].filter((text) => !known?.has(text));
-    const existing = await this.#lookUp(connection, checked);
+    const { existing, aliases } = await this.#lookUp(connection, checked, registered);
     // Reread the shards for unexpected records, because other agents may have written those records
     // since the registry was last read.
     const unexpected = [...existing.keys()].filter((text) => !registered.has(text));
@@ -77,7 +77,7 @@ export class ZoneUpdater {
     const deleted = [...registered].filter(
       (text) => !desired.has(text) && (this.#cleansUp || this.#previous.has(text)),
     );
-    const foreign = foreignNames(unexpected, registered);
+    const foreign = foreignNames(unexpected, registered).union(aliases);
     const missing = checked
       .filter((text) => !existing.has(text) && !foreign.has(nameOf(text)))
       // An SRV record must not point to someone else's machine.
@@ -107,20 +107,30 @@ export class ZoneUpdater {
   }
 
   /**
-   * Returns all existing records with the same name and type as one of these, mapped to their TTL.
+   * Returns all existing records with the same name and type as one of these, mapped to their TTL,
+   * and the names that have a CNAME record. A server ignores other records for those.
    */
-  async #lookUp(connection: DnsConnection, texts: readonly string[]): Promise<Map<string, number>> {
+  async #lookUp(
+    connection: DnsConnection,
+    texts: readonly string[],
+    registered: ReadonlySet<string>,
+  ) {
     const queries = new Map(texts.map((text) => [groupOf(text), parseRecord(text)]));
-    const responses = await Promise.all(
-      [...queries.values()].map(({ name, type }) => connection.ask(queryMessage(name, type))),
-    );
     const existing = new Map<string, number>();
-    for (const answer of responses.flat()) {
-      const record = recordOf(answer);
-      if (record !== undefined && 'ttl' in answer)
-        existing.set(recordText(record), answer.ttl ?? 0);
-    }
-    return existing;
+    const aliases = new Set<string>();
+    const lookUps = [...queries.values()].map(async ({ name, type }) => {
+      const response = await connection.ask(queryMessage(name, type));
+      const answers = response.filter((answer) => answer.name.toLowerCase() === name);
+      const isUnknown = (answer: Answer) => !registered.has(textOf(answer) ?? '');
+      if (answers.some(isUnknown) && !(await connection.hasName(this.zone, name))) return;
+      for (const answer of answers) {
+        const text = textOf(answer);
+        if (answer.type === 'CNAME') aliases.add(name);
+        else if (text !== undefined && 'ttl' in answer) existing.set(text, answer.ttl ?? 0);
+      }
+    });
+    await Promise.all(lookUps);
+    return { existing, aliases };
   }
 
   /** Selects the missing records that fit within the per-name limit. */
@@ -197,6 +207,11 @@ function foreignNames(unexpected: readonly string[], registered: ReadonlySet<str
     (text) => !registered.has(text) && parseRecord(text).type !== 'TXT',
   );
   return new Set(others.map(nameOf).filter((name) => !own.has(name)));
+}
+
+function textOf(answer: Answer): string | undefined {
+  const record = recordOf(answer);
+  return record && recordText(record);
 }
 
 function shardOf(text: string): string {
