@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
+import { type BridgeInfo, lacksBridgeFilter } from '../engine/bridge-filter.js';
 import type { Engine } from '../engine/engine.js';
 import { unlessNotFound } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
@@ -90,8 +91,7 @@ function bridgeOf(network: Network, kind: AddressKind): Bridge[] {
   return address === undefined ? [] : [{ network: name, interfaceName, address, allowsTraffic }];
 }
 
-interface EngineInfo {
-  readonly BridgeNfIptables?: boolean;
+interface EngineInfo extends BridgeInfo {
   readonly Warnings?: readonly string[] | null;
   /** Absent before Docker 28.2, which always uses iptables. */
   readonly FirewallBackend?: { readonly Driver?: string } | null;
@@ -118,7 +118,7 @@ export function auditEngine(
     const [text] = /API is accessible on .*/.exec(warning) ?? [];
     if (text !== undefined) findings.push({ id: 'open-engine', severity: 'high', text });
   }
-  if (info.BridgeNfIptables !== false) return findings;
+  if (!lacksBridgeFilter(info)) return findings;
   for (const { name, allowsTraffic } of networks) {
     if (allowsTraffic) continue;
     const text = `${name}: icc is off, but the kernel does not filter packets within a bridge (net.bridge.bridge-nf-call-iptables)`;

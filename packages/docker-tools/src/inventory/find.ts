@@ -132,7 +132,7 @@ async function find(docker: Engine, label: string): Promise<readonly Cluster[]> 
     docker.listNetworks({ filters }),
     docker.listVolumes({ filters }),
   ]);
-  const all = [...containers, ...networks, ...volumes].map(
+  const all = [...containers, ...networks, ...(volumes ?? [])].map(
     ({ Labels }) => Labels?.[labels.cluster] ?? '',
   );
   return [...new Set(all)].sort().map((name) => {
@@ -144,7 +144,7 @@ async function find(docker: Engine, label: string): Promise<readonly Cluster[]> 
       settings,
       nodes: own.map((each) => nodeOf(name, settings, each)).sort((a, b) => a.index - b.index),
       network: network && { id: network.Id, name: network.Name },
-      volume: volumes.find(({ Labels }) => Labels?.[labels.cluster] === name)?.Name,
+      volume: volumes?.find(({ Labels }) => Labels?.[labels.cluster] === name)?.Name,
       isNetworkTrusted:
         settings !== undefined &&
         !settings.isEncrypted &&
@@ -164,14 +164,15 @@ function nodeOf(
   { Id, State, Labels, NetworkSettings, Ports }: Docker.ContainerInfo,
 ): ClusterNode {
   const index = Number(Labels[labels.index]);
-  const { IPAddress } = NetworkSettings.Networks[networkName(cluster, settings)] ?? {};
+  const { IPAddress } = NetworkSettings?.Networks?.[networkName(cluster, settings)] ?? {};
   return {
     index,
     name: nodeName(cluster, settings ?? {}, index),
     containerId: Id,
     state: State,
     address: IPAddress || undefined,
-    published: publishedOf(Ports),
+    // Docker Desktop may send null instead of an empty list.
+    published: publishedOf(Ports ?? []),
   };
 }
 

@@ -60,3 +60,7 @@ test.each([
     ids.map((id) => ({ id, severity: 'low', text: expect.stringMatching(/^net-a: /) })),
   );
 });
+
+test('does not believe Docker 28 that bridges are unfiltered', () => {
+  expect(auditEngine({ BridgeNfIptables: false, ServerVersion: '28.1.1' }, networks)).toEqual([]);
+});
