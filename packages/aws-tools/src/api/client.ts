@@ -192,7 +192,9 @@ function rejectNonAwsResponses(stack: Stack): void {
     (next) => async (args) => {
       const result = await next(args);
       const { statusCode, headers } = (result as { response: HttpResponse }).response;
-      if (statusCode >= 500 || headers['content-type']?.includes('xml')) return result;
+      // EC2 has been seen to omit the type of an error, such as the result of a dry run.
+      const mayBeXml = headers['content-type']?.includes('xml') ?? statusCode >= 400;
+      if (statusCode >= 500 || mayBeXml) return result;
       const text = `the response is not from AWS (HTTP status ${statusCode})`;
       const remedy = 'check the endpoint and your proxy settings';
       throw new OperationError('UNREACHABLE', text, { remedy });

@@ -100,6 +100,13 @@ export const command = defineAwsCommand({
       userData: userData?.script,
       tags: new Map(flags.tag),
     };
+    const unfit = [...settings.tags.keys()].find((key) => !tools.fitsMetadata(key));
+    if (unfit !== undefined) {
+      printLine(
+        io.stderr,
+        `Warning: because of the tag "${showText(unfit)}", EC2 does not let the instances read their tags, which the setting ec2.tags needs.`,
+      );
+    }
     if (flags.agent !== undefined) {
       for (const warning of await tools.downloadWarnings(aws, settings, signal))
         printLine(io.stderr, `Warning: ${showText(warning)}.`);

@@ -55,7 +55,8 @@ export async function findImage(
   id: string,
   signal?: AbortSignal,
 ): Promise<Image> {
-  const query = { Filters: [{ Name: 'image-id', Values: [id] }] };
+  // Publishers deprecate old images, which can still be launched.
+  const query = { Filters: [{ Name: 'image-id', Values: [id] }], IncludeDeprecated: true };
   const pages = paginateDescribeImages({ client }, query, abortBy(signal));
   const [found] = await allPages(pages, (page) => page.Images);
   if (found !== undefined) return toImage(found);

@@ -1,11 +1,11 @@
-import { type FileHandle, open, readFile, rm } from 'node:fs/promises';
+import { type FileHandle, open, rm } from 'node:fs/promises';
 import {
   CreateKeyPairCommand,
   DeleteKeyPairCommand,
   DescribeKeyPairsCommand,
   ImportKeyPairCommand,
 } from '@aws-sdk/client-ec2';
-import { OperationError } from '@tserf/core/internal';
+import { OperationError, readTextFile } from '@tserf/core/internal';
 import { toOperationError } from '../api/aws-error.js';
 import { type ChangeOptions, dryRun, sendChange } from '../api/change.js';
 import { type Aws, abortBy } from '../api/client.js';
@@ -107,7 +107,7 @@ export async function importKeyPair(
   path: string,
   options: NewKeyPairOptions = {},
 ): Promise<boolean> {
-  const text = await readFile(path, 'utf8').catch((cause: Error) => {
+  const text = await readTextFile(path, 'none').catch((cause: Error) => {
     throw new OperationError('NOT_FOUND', `cannot read the key: ${cause.message}`, { cause });
   });
   const publicKey = publicKeyIn(text);

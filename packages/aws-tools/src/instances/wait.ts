@@ -29,6 +29,9 @@ const deadEnds: Readonly<Record<Goal, readonly string[]>> = {
   terminated: [],
 };
 
+/** For how long EC2 may still report an instance as stopped after it has been started. */
+const staleMs = 10_000;
+
 /**
  * Polls until all instances have reached the goal, and returns their latest descriptions.
  *
@@ -43,11 +46,14 @@ export async function waitForInstances(
 ): Promise<readonly Instance[]> {
   refuseEmptyId(ids);
   const deadlineMs = performance.now() + timeoutMs;
+  const settledMs = performance.now() + Math.min(staleMs, timeoutMs);
   try {
     for (let pauseMs = 500; ; pauseMs = Math.min(pauseMs * 1.5, 5_000)) {
-      const { instances, missing } = await poll(aws, ids, goal, { signal, sshPort }).catch(
-        tolerateTransient,
-      );
+      const { instances, missing } = await poll(aws, ids, goal, {
+        signal,
+        sshPort,
+        mayBeStale: performance.now() < settledMs,
+      }).catch(tolerateTransient);
       if (missing.length === 0) return instances;
       const leftMs = deadlineMs - performance.now();
       if (leftMs <= 0) {
@@ -80,11 +86,17 @@ function tolerateTransient(error: unknown): View {
 
 const maxShownLines = 10;
 
+interface PollOptions {
+  readonly signal: AbortSignal | undefined;
+  readonly sshPort: number;
+  readonly mayBeStale: boolean;
+}
+
 async function poll(
   aws: Pick<Aws, 'ec2'>,
   ids: readonly string[],
   goal: Goal,
-  { signal, sshPort }: { readonly signal: AbortSignal | undefined; readonly sshPort: number },
+  { signal, sshPort, mayBeStale }: PollOptions,
 ): Promise<View> {
   const instances = await instancesById(aws, ids, signal);
   const byId = new Map(instances.map((instance) => [instance.id, instance]));
@@ -96,7 +108,7 @@ async function poll(
       // EC2 drops terminated instances after an hour, and new ones take a moment to appear.
       if (instance === undefined) return goal === 'terminated' ? [] : [`${id}: not found yet`];
       const problem =
-        stateProblem(instance, goal) ??
+        stateProblem(instance, goal, mayBeStale) ??
         checks?.get(id) ??
         (goal === 'ssh' ? await sshProblem(instance, sshPort) : undefined);
       return problem === undefined ? [] : [`${labelOf(instance)}: ${problem}`];
@@ -106,9 +118,9 @@ async function poll(
 }
 
 /** Returns the instance's state if it differs from the desired one. */
-function stateProblem(instance: Instance, goal: Goal): string | undefined {
+function stateProblem(instance: Instance, goal: Goal, mayBeStale: boolean): string | undefined {
   const { state, stateReason } = instance;
-  if (deadEnds[goal].includes(state)) {
+  if (deadEnds[goal].includes(state) && !(mayBeStale && state === 'stopped')) {
     const reason = stateReason === undefined ? '' : `: ${stateReason}`;
     throw new OperationError('FAILED', `${labelOf(instance)} is ${state}${reason}`);
   }

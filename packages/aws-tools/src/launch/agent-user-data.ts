@@ -63,7 +63,7 @@ chgrp tserf /etc/tserf/*.yaml
 chmod 640 /etc/tserf/*.yaml
 
 cd "$(npm root --global)/tserf/systemd"
-cp -R ./*.service ./*.d ./*.socket /etc/systemd/system/
+cp -R ./*.service ./*.d ./*.socket ./*.target /etc/systemd/system/
 install -D -t /usr/local/sbin tserf-control tserf-caddy
 install -d -m 755 /etc/tserf-control
 install -d /etc/systemd/system/tserf.service.d

@@ -32,7 +32,7 @@ export interface LaunchSettings {
   /** The IAM instance profile, which determines the instances' AWS permissions. */
   readonly instanceProfile?: string | undefined;
   /** A script or cloud-init configuration that runs on first boot. Limited to 16 KiB. */
-  readonly userData?: string | undefined;
+  readonly userData?: string | Uint8Array | undefined;
   /** Additional tags. `Name` and the prefixes `aws:` and `tserf:` are reserved. */
   readonly tags?: ReadonlyMap<string, string> | undefined;
 }
@@ -50,7 +50,7 @@ const ubuntu = {
   name: 'ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-*-server-*',
 };
 
-const userDataLimitBytes = 16_384;
+export const userDataLimitBytes = 16_384;
 
 /**
  * Builds the launch request, after checking for problems that EC2 would report late or not at all.
@@ -116,7 +116,7 @@ export async function planLaunch(
     MetadataOptions: {
       HttpTokens: 'required',
       HttpEndpoint: 'enabled',
-      InstanceMetadataTags: 'enabled',
+      InstanceMetadataTags: [...tags.keys()].every(fitsMetadata) ? 'enabled' : 'disabled',
     },
     BlockDeviceMappings: [
       {
@@ -134,6 +134,11 @@ export async function planLaunch(
     ...(userData === undefined ? {} : { UserData: Buffer.from(userData).toString('base64') }),
   };
   return { request, zones };
+}
+
+/** Whether EC2 accepts a tag's key on an instance that can read its tags from its metadata. */
+export function fitsMetadata(key: string): boolean {
+  return /^(?!(\.\.?|_index)$)[\w+\-=.,:@]+$/.test(key);
 }
 
 function checkSettings({ cluster, count, tags, userData = '' }: LaunchSettings): void {

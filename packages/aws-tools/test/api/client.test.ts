@@ -32,6 +32,15 @@ test.each([
   },
 );
 
+test('an error without a content type is still read', async () => {
+  const error = '<Response><Errors><Error><Code>DryRunOperation</Code></Error></Errors></Response>';
+  const aws = await connectTo(
+    createWebServer((_, response) => void response.writeHead(412).end(error)),
+  );
+
+  await expect(listInstances(aws)).rejects.toMatchObject({ serviceCode: 'DryRunOperation' });
+});
+
 async function connectTo(server: Server): Promise<Aws> {
   server.listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());

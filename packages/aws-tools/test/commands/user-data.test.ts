@@ -1,6 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { publishedRelease } from '@tserf/core/internal';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import * as tools from '../../src/commands/common/tools.js';
@@ -18,7 +19,7 @@ beforeAll(() => {
 afterAll(() => rmSync(dir, { recursive: true }));
 
 function launching(
-  config: string,
+  config: string | Buffer,
   { name = 'agent.yaml', userData = '', packages = ['https://example.com/tserf.tgz'] } = {},
 ) {
   const agent = join(dir, name);
@@ -111,4 +112,28 @@ test.each([
     name: 'OperationError',
     message: expect.stringMatching(message),
   });
+});
+
+test('a configuration in UTF-16 reaches the instances as text', async () => {
+  const userData = await launching(Buffer.from('\ufefftags: { city: Zürich }', 'utf16le'));
+
+  expect(userData?.script).toContain('\ntags: { city: Zürich }\n');
+});
+
+test('compressed user data stays as it is', async () => {
+  const file = join(dir, 'script.gz');
+  const script = gzipSync('#!/bin/sh\n');
+  writeFileSync(file, script);
+  const flags = { agent: undefined, 'user-data': file, 'agent-package': [], cluster: 'lab', n: 1 };
+
+  expect(await userDataOf(tools, flags)).toMatchObject({ script });
+});
+
+test("the script installs every one of the package's units", async () => {
+  const copied = /^cp -R (.*) \/etc\/systemd/m.exec(`${(await launching(''))?.script}`)?.[1];
+  const units = readdirSync(new URL('../../../cli/systemd', import.meta.url)).filter((name) =>
+    name.includes('.'),
+  );
+
+  expect(new Set(copied?.split(' '))).toEqual(new Set(units.map((name) => `./*${extname(name)}`)));
 });

@@ -49,3 +49,17 @@ test('stops waiting if the credentials are rejected', async () => {
     serviceCode: 'ExpiredToken',
   });
 });
+
+test('keeps waiting for an instance that is still reported as stopped just after its start', async () => {
+  const aws = fakeAws({ DescribeInstances: inStates('stopped', 'running') });
+
+  expect(await waitForInstances(aws, ['i-1'], 'running')).toMatchObject([{ state: 'running' }]);
+});
+
+test('gives up on one that stays stopped', async () => {
+  const aws = fakeAws({ DescribeInstances: inStates('stopped') });
+
+  await expect(waitForInstances(aws, ['i-1'], 'running', { timeoutMs: 600 })).rejects.toThrow(
+    /i-1(:| is) stopped/,
+  );
+});

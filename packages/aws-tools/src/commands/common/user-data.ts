@@ -1,7 +1,8 @@
-import { readFile } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { type FlagTable, type FlagValues, list, text } from '@tserf/command';
-import { OperationError, publishedRelease } from '@tserf/core/internal';
+import { OperationError, publishedRelease, readTextFile, TextError } from '@tserf/core/internal';
 import type { AwsSession } from './client.js';
 
 /** Flags that control what new instances run on first boot. */
@@ -18,7 +19,7 @@ export const userDataFlags = {
 } satisfies FlagTable;
 
 interface UserData {
-  readonly script: string;
+  readonly script: string | Uint8Array;
   /** The script for display, without the configuration, which may contain secrets. */
   readonly shown: string;
   /** Configuration warnings, and settings that couldn't be validated on this machine. */
@@ -34,14 +35,14 @@ export async function userDataOf(
   if (agent === undefined) {
     if (given.length > 0) throw new OperationError('INVALID', '-agent-package needs -agent');
     if (file === undefined) return undefined;
-    const script = await read(file);
+    const script = await read(file, readUserData);
     return { script, shown: `(${file})`, notices: [] };
   }
   if (file !== undefined)
     throw new OperationError('INVALID', '-agent and -user-data are mutually exclusive');
   const packages = withTserf(given);
-  const config = await read(agent);
-  if (!/\.ya?ml$/.test(agent))
+  const config = await read(agent, (path) => readTextFile(path, 'all-but-comments'));
+  if (!/\.ya?ml$/i.test(agent))
     throw new OperationError(
       'INVALID',
       `${agent} must be a YAML file with the extension .yaml or .yml`,
@@ -91,10 +92,17 @@ function withTserf(packages: readonly string[]): readonly string[] {
   return [`tserf@${release.version}`, `@tserf/aws-tools@${release.version}`, ...packages];
 }
 
-async function read(file: string): Promise<string> {
+/** It may be compressed, so it stays bytes. The launch refuses what exceeds EC2's limit. */
+function readUserData(path: string): Promise<Uint8Array> {
+  return buffer(createReadStream(path, { end: 1_024 ** 2 }));
+}
+
+async function read<T>(file: string, reader: (path: string) => Promise<T>): Promise<T> {
   try {
-    return await readFile(file, 'utf8');
+    return await reader(file);
   } catch (error) {
+    if (error instanceof TextError)
+      throw new OperationError('INVALID', `${file}: ${error.message}`);
     throw new OperationError('NOT_FOUND', (error as Error).message);
   }
 }
