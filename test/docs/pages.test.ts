@@ -251,6 +251,7 @@ const testedElsewhere = {
   'packages/dashboard/README.md': 'test/packaging/install.test.ts',
   'docs/guides/secrets.md': 'test/apps/rollouts/secrets.test.ts',
   'docs/reference/rpc.md': 'test/docs/rpc-page.test.ts',
+  'docs/reference/files.md': 'has no blocks',
   'docs/reference/secret-rules.md': 'has no blocks',
   'docs/reference/stability.md': 'has no blocks',
   'examples/README.md': 'test/docs/examples.test.ts',

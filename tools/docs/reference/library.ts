@@ -6,11 +6,7 @@ import {
 } from '../../../packages/core/src/cluster/calls/limits.ts';
 import { serfDefaults } from '../../../packages/core/src/serf/options.ts';
 import { callLimitBytes, traceLimitBytes } from '../../../packages/core/src/wire/call-messages.ts';
-import { type Sections, table } from './markdown.ts';
-
-const count = (value: number) => value.toLocaleString('en-US');
-const size = (bytes: number) =>
-  bytes >= 2 ** 20 ? `${bytes / 2 ** 20} MiB` : `${bytes / 2 ** 10} KiB`;
+import { count, type Sections, size, table } from './markdown.ts';
 
 export function librarySections(): Sections {
   const { open, waiting } = callerLimits;

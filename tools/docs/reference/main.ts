@@ -5,6 +5,7 @@ import { commandIndex, commandPages, commonFlagTable } from './commands.ts';
 import { configSchema } from './config-schema.ts';
 import { entryPointSections } from './entry-points.ts';
 import { errorSections } from './error-codes.ts';
+import { inputSections } from './inputs.ts';
 import { librarySections } from './library.ts';
 import { fillSections, type Sections } from './markdown.ts';
 import { metricSections } from './metrics.ts';
@@ -25,6 +26,7 @@ const files = new Map([
   filled('docs/reference/http.md', routeSections()),
   filled('docs/reference/metrics.md', metricSections()),
   filled('docs/reference/library.md', librarySections()),
+  filled('docs/reference/files.md', inputSections()),
   filled('docs/reference/errors.md', errorSections()),
   filled('docs/reference/stability.md', entryPointSections()),
   ['packages/cli/tserf.schema.json', `${JSON.stringify(configSchema(), undefined, 2)}\n`],

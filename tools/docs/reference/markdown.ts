@@ -83,3 +83,10 @@ export function splitDefault(text: string): { description: string; fallback: str
     fallback: isLiteral ? code(value.replace(/^"(.*)"$/, '$1')) : prose(value),
   };
 }
+
+export const count = (value: number) => value.toLocaleString('en-US');
+
+export function size(bytes: number): string {
+  if (bytes % 2 ** 20 === 0) return `${count(bytes / 2 ** 20)} MiB`;
+  return bytes % 2 ** 10 === 0 ? `${bytes / 2 ** 10} KiB` : `${count(bytes)} bytes`;
+}
