@@ -237,6 +237,28 @@ test('the other nodes heed the pause that the service has asked one for, but not
   expect(cluster.takeMessages()).toEqual([]);
   await minutes(2);
   expect(cluster.takeMessages()).toEqual([dbDown]);
+  cluster.broadcast(event);
+  await minutes(1);
+  expect(cluster.takeMessages()).toEqual(['event deploy: v1']);
+});
+
+test('a lost trigger is resolved even if its retry has become part of another incident', async () => {
+  const cluster = await VirtualCluster.start(undefined, { 'db-1': ['api', 'db'] });
+  cluster.node('db-1').routeError = new Error('no response');
+  cluster.setTags('db-1', { down: 'db' });
+  await seconds(15);
+  cluster.node('db-1').routeError = undefined;
+
+  for (const tags of [{ down: 'api,db' }, {}]) {
+    cluster.setTags('db-1', tags);
+    await minutes(3);
+  }
+
+  expect(cluster.incidents).toEqual([
+    'trigger outage api',
+    'resolve outage api',
+    'resolve outage db',
+  ]);
 });
 
 test('an incident is resolved even if the response to its trigger was lost', async () => {

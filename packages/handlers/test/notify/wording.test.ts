@@ -30,7 +30,7 @@ function alertAbout(failed: readonly string[]) {
   const changes = due();
   ledger.merge(
     {
-      entries: effectsOf(changes, ledger, { wallMs: 0, cluster: undefined }, () => []).entries,
+      entries: effectsOf(changes, ledger, { wallMs: 0 }, () => []).entries,
       notices: [],
     },
     0,

@@ -1,6 +1,6 @@
 import { groupBy } from '../../shared/group-by.js';
 import type { IncidentChange } from '../channels/channel.js';
-import type { Changes, Closing, Opening } from './alerter.js';
+import type { Changes, Opening } from './alerter.js';
 import type { Entry, Ledger } from './ledger.js';
 import { bySeverity, isWarning, keyOf, type Subject } from './subject.js';
 
@@ -9,6 +9,13 @@ export interface Effects {
   readonly incidents: readonly IncidentChange[];
   /** The entries to add to the ledger once the changes are sent. */
   readonly entries: Entry[];
+}
+
+interface Circumstances {
+  readonly wallMs: number;
+  readonly cluster?: string | undefined;
+  /** The incidents whose triggers have failed. They may have arrived, if only the response was lost. */
+  readonly unconfirmed?: ReadonlySet<string>;
 }
 
 /**
@@ -22,7 +29,7 @@ export interface Effects {
 export function effectsOf(
   { opened, closed }: Changes,
   ledger: Ledger,
-  { wallMs, cluster }: { readonly wallMs: number; readonly cluster: string | undefined },
+  { wallMs, cluster, unconfirmed }: Circumstances,
   describe: (alerts: readonly Opening[]) => readonly string[],
 ): Effects {
   const nextMs = (subject: Subject) =>
@@ -54,29 +61,22 @@ export function effectsOf(
       entries.push({ subject, atMs: nextMs(subject), alert });
     }
   }
-  incidents.push(...closed.flatMap((each) => resolutionsOf(each, ledger, cluster)));
+  for (const { subject } of closed) {
+    const key = keyOf(subject);
+    const { alert } = ledger.entry(key) ?? {};
+    // An alert without a name is from before the cluster had one, or has passed through tserf 0.1.
+    // Resolving an incident that doesn't exist has no effect.
+    const names = new Set(alert?.incident === key ? [alert.cluster, cluster] : []);
+    if (unconfirmed?.has(key)) names.add(cluster);
+    const change = {
+      key,
+      action: 'resolve',
+      severity: severityOf(subject),
+      summary: 'resolved',
+    } as const;
+    for (const name of names) incidents.push({ ...change, cluster: name });
+  }
   return { incidents, entries };
-}
-
-/** Resolving an incident that doesn't exist has no effect. */
-function resolutionsOf(
-  { subject, wasReported }: Closing,
-  ledger: Ledger,
-  cluster: string | undefined,
-): IncidentChange[] {
-  const key = keyOf(subject);
-  const { alert } = ledger.entry(key) ?? {};
-  // A delivery that has failed may still have arrived, if only its response was lost.
-  if (wasReported && alert?.incident !== key) return [];
-  // An alert without a name is from before the cluster had one, or has passed through tserf 0.1.
-  const names = new Set(wasReported ? [alert?.cluster, cluster] : [cluster]);
-  const change = {
-    key,
-    action: 'resolve',
-    severity: severityOf(subject),
-    summary: 'resolved',
-  } as const;
-  return [...names].map((name) => ({ ...change, cluster: name }));
 }
 
 function severityOf(subject: Subject): IncidentChange['severity'] {

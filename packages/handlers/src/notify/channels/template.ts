@@ -7,12 +7,12 @@ const liquid = new Liquid({ ownPropertyOnly: true, strictFilters: true, template
 
 /**
  * Keeps a chat from reading text as Markdown, a mention such as `@channel`, or one of Slack's tags.
- * A backslash doesn't stop the last two, so they get a zero-width space.
+ * A backslash doesn't stop the last two, so they and entities get a zero-width space.
  */
 liquid.registerFilter('escape_markdown', (text) =>
   String(text)
     .replace(/[\\*`~]|(?<=\])[([]|(?<![\p{L}\d])_|_(?![\p{L}\d])/gu, '\\$&')
-    .replace(/(?<![\p{L}\d])@|<(?=\S)/gu, '$&\u200b'),
+    .replace(/(?<![\p{L}\d])@|<(?=\S)|&(?=#?\w+;)/gu, '$&\u200b'),
 );
 
 /** The variables available in templates. */

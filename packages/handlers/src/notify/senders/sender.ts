@@ -4,6 +4,7 @@ import { Alerter, type Changes, noChanges } from '../alerts/alerter.js';
 import { assess, isInMaintenance } from '../alerts/assessment.js';
 import { ForgottenNodes } from '../alerts/forgotten-nodes.js';
 import { effectsOf } from '../alerts/incidents.js';
+import { entryLimit } from '../alerts/ledger.js';
 import { type Notice, type NoticeBatch, NoticeQueue } from '../alerts/notices.js';
 import type { Now, Periods } from '../alerts/periods.js';
 import { Stopwatches } from '../alerts/stopwatches.js';
@@ -41,6 +42,9 @@ interface Due {
 
 const retryMs = 30_000;
 
+/** How long a node heeds another's pause, which may also be meant only for that node's address. */
+const pauseLimitMs = 300_000;
+
 /** Ledgers are compared this often even if nothing is due, in case a peer has missed a change. */
 const idleSyncMs = 60_000;
 
@@ -65,6 +69,8 @@ export class Sender {
   readonly #alerter: Alerter;
   readonly #notices: NoticeQueue;
   readonly #peers: ChannelPeers;
+  /** The keys of the incidents whose triggers have failed. */
+  readonly #unconfirmed = new Set<string>();
   /** How long each part of the next message has been due. */
   readonly #due = new Stopwatches();
   /** Staggers nodes that are ranked too low to know about each other. */
@@ -78,6 +84,8 @@ export class Sender {
   #retryAtMs = 0;
   /** Until when the channel has asked this node to wait. */
   #pausedUntilMs = 0;
+  /** Since when this node has known that the channel has asked a peer to wait. */
+  #peerPausedMs: number | undefined;
   #syncedAtMs = performance.now();
 
   constructor(channel: Channel, ledger: SavedLedger, host: SenderHost) {
@@ -198,6 +206,8 @@ export class Sender {
 
   #waitMs(): number {
     const waitMs = waitMsOf(this.#self, this.#peers.first());
+    const isHeeding = performance.now() - (this.#peerPausedMs ?? -Infinity) < pauseLimitMs;
+    if (isHeeding) return waitMs + pauseLimitMs;
     if (waitMs >= peerLimit * takeoverMs) return waitMs + this.#jitterMs;
     return this.#peers.isSearching ? Math.max(waitMs, takeoverMs) : waitMs;
   }
@@ -205,6 +215,8 @@ export class Sender {
   async #sync(): Promise<void> {
     await this.#peers.sync();
     this.#syncedAtMs = performance.now();
+    const isPaused = this.#peers.first().some((peer) => peer.isPaused);
+    this.#peerPausedMs = isPaused ? (this.#peerPausedMs ?? this.#syncedAtMs) : undefined;
   }
 
   async #send({ changes, notices }: Due, status: ClusterStatus): Promise<void> {
@@ -213,7 +225,7 @@ export class Sender {
     const { incidents, entries } = effectsOf(
       changes,
       this.#ledger,
-      { wallMs: Date.now(), cluster: this.#host.cluster },
+      { wallMs: Date.now(), cluster: this.#host.cluster, unconfirmed: this.#unconfirmed },
       (alerts) => alertLines(alerts, status, reasons),
     );
     const lines = [
@@ -224,9 +236,12 @@ export class Sender {
     if (await this.#deliver({ lines, incidents }, sendLimitMs)) {
       this.#ledger.merge({ entries, notices: notices.records }, Date.now());
       this.#notices.remove(notices);
+      for (const { subject } of changes.closed) this.#unconfirmed.delete(keyOf(subject));
       await this.#ledger.saved();
     } else {
       this.#alerter.deliveryFailed(changes, this.#ledger);
+      for (const { action, key } of incidents)
+        if (action === 'trigger' && this.#unconfirmed.size < entryLimit) this.#unconfirmed.add(key);
     }
   }
 

@@ -33,9 +33,6 @@ export const takeoverMs = 30_000;
 /** An isolated node takes about this long to see all the others fail. */
 const cutOffMs = 60_000;
 
-/** How long a node heeds another's pause, which may also be meant only for that node's address. */
-const pauseLimitMs = 300_000;
-
 /** The order in which nodes take turns. */
 export function byTurn(one: Candidate, other: Candidate): number {
   const difference = fitnesses.indexOf(one.fitness) - fitnesses.indexOf(other.fitness);
@@ -50,6 +47,5 @@ export function byTurn(one: Candidate, other: Candidate): number {
 export function waitMsOf(self: Candidate, peers: readonly Peer[]): number {
   const ahead = peers.filter((peer) => peer.isSending || byTurn(peer, self) < 0);
   const mayBeCutOff = peers.length > 0 && peers.every(({ isSilent }) => isSilent);
-  const pauseMs = peers.some(({ isPaused }) => isPaused) ? pauseLimitMs : 0;
-  return pauseMs + Math.max(ahead.length * takeoverMs, mayBeCutOff ? cutOffMs : 0);
+  return Math.max(ahead.length * takeoverMs, mayBeCutOff ? cutOffMs : 0);
 }
