@@ -1,7 +1,7 @@
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { reasonOf, withDiskTimeout } from '@tserf/agent/experimental';
-import { shellWord, TserfError } from '@tserf/agent/plugin';
+import { shellWord, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts, type Spec } from '@tserf/rollout';
 import { parseCommand } from '@tserf/signing';
 import { keptFilesOf } from '../shared/kept-files.js';
@@ -71,7 +71,8 @@ export default defineRolloutPlugin({
         if (isOriginal(update.content)) return requirePushed(update.resource, rollouts);
         const { isTemplate } = checkedSettings(update, rollouts);
         for (const { type, path, bytes } of (isTemplate && (await update.files?.read())) || [])
-          if (type === 'file') await checkTemplate(path, bytes, context);
+          if (type === 'file')
+            await checkTemplate(path, bytes, context, targetsSchema.parse(update.params['to']));
       },
       onMembers: () => members.changed(),
       stop: () => members.stop(),
@@ -88,6 +89,9 @@ export default defineRolloutPlugin({
     };
   },
 });
+
+/** The command's `-to`. */
+const targetsSchema = z.record(z.string(), z.string()).catch({});
 
 function repeatCommand(spec: Spec, targets: readonly string[]): string {
   const { resource, envelope } = spec;
@@ -125,8 +129,8 @@ function requirePushed(resource: string, rollouts: Rollouts): void {
 /**
  * Validates an update and returns its settings.
  *
- * @throws {TserfError} If the update is invalid, or would accidentally replace a secret with a
- *   plain file.
+ * @throws {TserfError} If the update is invalid, or would accidentally replace a secret or a template
+ *   with a plain file.
  */
 function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts: Rollouts) {
   const { data, error } = fileContentSchema.safeParse(content);
@@ -134,6 +138,15 @@ function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts
   const wasSecret = rollouts
     .specs()
     .some((spec) => spec.resource === resource && spec.content['secretFor'] !== undefined);
+  const [newest] = rollouts
+    .specs()
+    .filter((spec) => spec.resource === resource)
+    .toSorted((one, other) => other.atMs - one.atMs);
+  if (newest?.content['isTemplate'] === true && params['omitsTemplate'] === true)
+    throw new TserfError(
+      'CONFLICT',
+      `${resource} was previously a template: push it with -template or -template=false`,
+    );
   if (wasSecret && data.secretFor === undefined && params['isPlain'] !== true)
     throw new TserfError(
       'CONFLICT',

@@ -1,5 +1,5 @@
 import { TserfError } from '@tserf/agent/plugin';
-import { Liquid } from 'liquidjs';
+import { Liquid, UndefinedVariableError } from 'liquidjs';
 
 /**
  * Templates come from other machines, so limit their size (characters), render time (milliseconds)
@@ -21,16 +21,22 @@ const options = {
 
 const lenient = new Liquid(options);
 
-const strict = new Liquid({
-  ...options,
-  outputEscape(value) {
-    if (value !== undefined) return '';
-    throw new TserfError(
-      'INVALID',
-      'this would print nothing: check its spelling, or add a default, as in {{ m.tags.zone | default: "" }}',
-    );
-  },
-});
+/** A missing value is an error, unless it is tested, assigned, or given a default. */
+const strict = new Liquid({ ...options, strictVariables: true, lenientIf: true });
+
+// `where` and the like read a tag of every member, including those that lack it.
+for (const name of ['where', 'reject', 'find', 'find_index', 'has', 'group_by']
+  .flatMap((each) => [each, `${each}_exp`])
+  .concat('map', 'sort', 'sort_natural', 'sum')) {
+  const filter = strict.filters[name];
+  if (typeof filter !== 'function') continue;
+  strict.registerFilter(name, function* (...args) {
+    this.context.strictVariables = false;
+    const result: unknown = yield filter.apply(this, args);
+    this.context.strictVariables = true;
+    return result;
+  });
+}
 
 /** A member as a template sees it. */
 interface View {
@@ -50,20 +56,35 @@ export function render({ text, variables }: TemplateInput): Promise<string> {
 }
 
 /** Rejects if the template prints a missing value, or uses a field that no member can have. */
-export async function check({
-  text,
-  variables: { self, members },
-}: TemplateInput): Promise<string> {
-  return renderWith(strict, text, { self: guarded(self), members: members.map(guarded) });
+export async function check({ text, variables }: TemplateInput): Promise<string> {
+  const { self, members } = variables;
+  return renderWith(strict, text, { self: guarded(self), members: members.map(guarded) }).catch(
+    (cause) => {
+      if (!(cause instanceof UndefinedVariableError)) throw cause;
+      const advice =
+        'check its spelling, or test for it, or add | default: ""; a tag with a character such as & counts as missing';
+      throw new TserfError('INVALID', `${cause.message} (${advice})`, { cause });
+    },
+  );
 }
 
-/** With `ownPropertyOnly`, the library asks whether a field exists before it reads it. */
+/** The library asks whether a field exists before it reads it. */
 function guarded(view: View): View {
+  const checkField = (key: string | symbol) => {
+    if (typeof key === 'symbol' || Object.hasOwn(view, key)) return;
+    throw new TserfError(
+      'INVALID',
+      `a member has no '${key}' (available: ${Object.keys(view).join(', ')})`,
+    );
+  };
   return new Proxy(view, {
+    has(target, key) {
+      checkField(key);
+      return Reflect.has(target, key);
+    },
     getOwnPropertyDescriptor(target, key) {
-      if (Object.hasOwn(target, key)) return Reflect.getOwnPropertyDescriptor(target, key);
-      const fields = Object.keys(target).join(', ');
-      throw new TserfError('INVALID', `a member has no '${String(key)}' (available: ${fields})`);
+      checkField(key);
+      return Reflect.getOwnPropertyDescriptor(target, key);
     },
   });
 }

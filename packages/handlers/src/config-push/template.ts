@@ -1,6 +1,6 @@
-import { decodeText, errorText } from '@tserf/agent/experimental';
+import { decodeText, errorText, memberSelector } from '@tserf/agent/experimental';
 import { type HandlerContext, runJob, TserfError } from '@tserf/agent/plugin';
-import type { SerfMember } from '@tserf/core';
+import type { SerfMember, Tags } from '@tserf/core';
 import type { render } from './render.js';
 
 type Cluster = Pick<HandlerContext, 'members' | 'self' | 'signal'>;
@@ -31,10 +31,20 @@ export function renderTemplate(
 /**
  * Tries a template that is being pushed on the present members. Unlike `renderTemplate`, it rejects
  * one that would silently leave something out.
+ *
+ * @param to Selects the nodes that will render it.
  */
-export async function checkTemplate(path: string, source: Uint8Array, cluster: Cluster) {
-  // The nodes that will render it may have tags that this one lacks.
-  const tags = Object.assign({}, ...cluster.members().map((each) => each.tags), cluster.self.tags);
+export async function checkTemplate(
+  path: string,
+  source: Uint8Array,
+  cluster: Cluster,
+  to: Tags = {},
+) {
+  // Not every one of them needs to accept the file, so a tag that any of them has counts.
+  const targets = [...cluster.members(), cluster.self].filter(await memberSelector(to));
+  // The push fails for a better reason without any.
+  if (targets.length === 0) return;
+  const tags = Object.assign({}, ...targets.map((each) => each.tags));
   await run('check', path, source, { ...cluster, self: { ...cluster.self, tags } });
 }
 

@@ -225,3 +225,21 @@ test('a private file stays private on every node, and the original can be restor
   expect((await pushVia('a', 'four', 0o600)).stderr).toContain('as private as the source');
   expect(['a', 'b', 'c'].map(fileOn)).toEqual(['600 four', '600 four', '600 four']);
 }, 120_000);
+
+test('a template is not installed as it is, unless that is asked for', async () => {
+  const options = { root, unsigned: true, files: [{ path: '/a.conf' }] };
+  await using cluster = await TestCluster.start(configPush, { nodes: ['a'], options });
+  const source = join(root, 'a.liquid');
+  writeFileSync(source, '{{ self.name }}');
+  const pushWith = (...flags: string[]) =>
+    invokeCommand(command, [source, '-path=/a.conf', ...flags], { env: cluster.node('a').env() });
+  expect(await pushWith('-template')).toMatchObject({ code: 0 });
+
+  expect(await pushWith()).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('previously a template'),
+  });
+  expect(await pushWith('-template=false')).toMatchObject({ code: 0 });
+
+  expect(readFileSync(join(root, 'a.conf'), 'utf8')).toBe('{{ self.name }}');
+});

@@ -57,8 +57,10 @@ const check = (text: string | Buffer) =>
 test.each([
   ['{% for m in members %}{{ m.address | upcase }}{% endfor %}', "a member has no 'address'"],
   ['{{ members | map: "ip" | join }}', "a member has no 'ip' (available: name, host, tags)"],
-  ['a\n{{ self.tags.zonee }}', /would print nothing.*line:2/],
-  ['{% for m in members %}{{ m.tags.role }}{% endfor %}', 'would print nothing'],
+  ['a\n{{ self.tags.zonee }}', /self.tags.zonee, line:2.*check its spelling/],
+  ['{{ self.tags.prot | plus: 0 }}', 'self.tags.prot'],
+  ['{{ members | where: "role", "web" | size }}', "a member has no 'role'"],
+  ['{% for m in members %}{{ m.tags.role }}{% endfor %}', 'm.tags.role'],
 ])('%j cannot be pushed, but still renders if it was', async (text, message) => {
   await expect(check(text)).rejects.toThrow(message);
   await expect(render(text)).resolves.toBeTypeOf('string');
@@ -67,7 +69,9 @@ test.each([
 test('a tag that some members lack can be tested for, split, and given a default', async () => {
   const text = `{{ self.tags.role }}{{ self | json }}{% assign web = members | where: "tags.role", "web" %}
 {% for m in members %}{% if m.tags.role %}{{ m.tags.role }}{% endif %}{{ m.tags.zone | default: "" }}
-{% assign drained = m.tags.drain | split: "," %}{% endfor %}`;
+{% assign drained = m.tags.drain | split: "," %}{% endfor %}
+{% capture all %}{{ members | map: "host" | join }}{% endcapture %}{{ all | split: " " | first }}
+{{ members | sort: "tags.role" | reject: "tags.canary" | where_exp: "m", "m.tags.role == self.tags.role" | size }}`;
 
   await expect(check(text)).resolves.toBeUndefined();
 });
@@ -76,4 +80,13 @@ test('a template in Latin-1 cannot be pushed', async () => {
   await expect(check(Buffer.from('a\nü', 'latin1'))).rejects.toThrow(
     '/a.conf: line 2 is not UTF-8',
   );
+});
+
+test('`self` has only the tags of the targets', async () => {
+  const cluster = { self: testMember({ name: 'lb-1' }), members: () => members, signal };
+  const checkFor = (name: string) =>
+    checkTemplate('/a', Buffer.from('{{ self.tags.role }}'), cluster, { name });
+
+  await expect(checkFor('web-1')).resolves.toBeUndefined();
+  await expect(checkFor('db-1')).rejects.toThrow('self.tags.role');
 });

@@ -1,3 +1,4 @@
+import { decodeText } from '@tserf/agent/experimental';
 import {
   bool,
   CommandError,
@@ -15,7 +16,7 @@ import { adminAction, kind, protocol } from '../protocol.js';
 import { chooseModes } from './choose-modes.js';
 import { encrypt, refuseKnownSecret } from './encrypt.js';
 import { withMissedNodes } from './missed-nodes.js';
-import { readFiles, resourceOf, versionOf } from './read-files.js';
+import { type LocalFile, readFiles, resourceOf, versionOf } from './read-files.js';
 import { trustWarnings } from './trust-warnings.js';
 
 export const command = defineRolloutCommand(kind, {
@@ -43,10 +44,7 @@ export const command = defineRolloutCommand(kind, {
       'COMMAND',
       'Command to run after the file is replaced. Default: the command configured on the node.',
     ),
-    template: bool(
-      'Render the file on each node as a Liquid template, using the member list.',
-      false,
-    ),
+    template: bool('Render the file on each node as a Liquid template, using the member list.'),
     overwrite: bool(
       'Replace the file even on nodes where it was edited by hand. They keep a copy.',
       false,
@@ -86,7 +84,8 @@ export const command = defineRolloutCommand(kind, {
   async update(context, { client, resource, signedAction, limits }) {
     const { flags, args, io } = context;
     const { to, mode, owner, validate, reload, secret } = flags;
-    const plain = await readFiles(args, resource, limits);
+    const read = await readFiles(args, resource, limits);
+    const plain = signedAction === adminAction ? read.map(asUtf8) : read;
     if (secret === undefined) await refuseKnownSecret(context, resource, plain);
     if (secret && signedAction === undefined)
       throw new CommandError('secrets require signed commands (see "tserf init")');
@@ -103,15 +102,25 @@ export const command = defineRolloutCommand(kind, {
     const hasMode = mode !== undefined || secret || signedAction === adminAction;
     const chosen = hasMode ? undefined : await chooseModes(client, { resource, to }, files);
     for (const note of chosen?.notes ?? []) printLine(io.stderr, showText(note));
-    const { template: isTemplate, overwrite: overwrites } = flags;
+    const { template: isTemplate = false, overwrite: overwrites } = flags;
+    const omitsTemplate = flags.template === undefined && !secret && plain.some(looksLikeTemplate);
     return {
       ...versionOf(resource, files, limits, chosen?.modes),
       content: { isTemplate, overwrites, mode, owner, validate, reload, secretFor },
-      params: { isPlain: secret === false },
+      params: { isPlain: secret === false, omitsTemplate, to },
     };
   },
   review: withMissedNodes,
 });
+
+function looksLikeTemplate({ bytes }: LocalFile): boolean {
+  return /\{[{%]/.test(decodeText(bytes, 'none'));
+}
+
+/** The nodes append a line in UTF-8 to a trust file. */
+function asUtf8(file: LocalFile): LocalFile {
+  return { ...file, bytes: Buffer.from(decodeText(file.bytes, 'none')) };
+}
 
 const showKey = defineAgentCommand({
   usage: 'push key [options]',
