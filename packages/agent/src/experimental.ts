@@ -150,6 +150,7 @@ export {
   decodeText,
   distanceNanoseconds,
   docsLink,
+  encodingProblem,
   errorCode,
   errorText,
   expandHome,

@@ -26,7 +26,10 @@ export function inputSections(): Sections {
     ['The file of a reference', size(referencedLimitBytes)],
     ["A node's checks in `uptime`, or its apps in `deploy`", count(serviceLimit)],
     ['A keyring file', size(keyringLimitBytes)],
-    ['The operators and the revoked keys together', size(trustLimitBytes)],
+    [
+      'The operators and the revoked keys together, with each quote and line break counted twice',
+      size(trustLimitBytes),
+    ],
     [
       'A release, unless `limits` allows more',
       `${count(release.max_files)} files, and ${size(release.max_mib * 2 ** 20)}`,

@@ -50,13 +50,16 @@ function takesText(
   text: string,
   role: 'option' | 'item',
 ): boolean {
-  if (!forms.some(({ type }) => type === 'string')) return false;
+  const has = (...types: string[]) => forms.some(({ type = '' }) => types.includes(type));
+  // No number can hold such an ID.
+  if (/^\d+$/.test(text) && !Number.isSafeInteger(value) && has('unknown', 'any')) return true;
   // `build: false` may be meant to turn the option off, so it remains an error.
-  if (value === false && role === 'option') return false;
-  if (text !== String(value)) return true;
-  return !forms.some(
-    (form) => isOpaque(form) || [typeof value, 'literal'].includes(form.type ?? ''),
+  if (!has('string', 'enum') || (value === false && role === 'option')) return false;
+  const takesValue = forms.some(isOpaque) || has(typeof value, 'literal');
+  const takesAnyText = forms.some(
+    ({ type, checks = [] }) => type === 'string' && checks.length === 0,
   );
+  return !takesValue || (text !== String(value) && takesAnyText);
 }
 
 function isScalar(value: unknown): value is number | boolean {

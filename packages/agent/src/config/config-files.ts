@@ -149,7 +149,7 @@ async function readConfigFile<Settings extends object>(
   const bytes = await bytesOf(path);
   const isYaml = isYamlPath(path);
   try {
-    const text = decodeText(bytes, isYaml ? 'all-but-comments' : 'all');
+    const text = decodeText(bytes, isYaml ? 'by-parser' : 'all');
     const { settings, root, find, problems } = await format.decode(text, { path, isYaml });
     return {
       layer: {

@@ -6,6 +6,10 @@ export interface Definition {
   readonly shape?: Readonly<Record<string, object>>;
   readonly valueType?: object;
   readonly element?: object;
+  readonly catchall?: object;
+  readonly items?: readonly object[];
+  readonly rest?: object | null;
+  readonly checks?: readonly object[];
   readonly innerType?: object;
   readonly in?: object;
   readonly out?: object;
@@ -29,9 +33,12 @@ export function formsOf(schema: object | undefined): Definition[] {
 
 /** The forms of a key or an item of a value that has one of these forms. */
 export function formsIn(forms: readonly Definition[], key: string): Definition[] {
-  return forms.flatMap(({ shape = {}, valueType, element }) =>
-    formsOf(Object.hasOwn(shape, key) ? shape[key] : (valueType ?? element)),
-  );
+  return forms.flatMap((form) => {
+    const { type, shape = {}, items, rest, valueType, element, catchall } = form;
+    if (type === 'unknown' || type === 'any') return form;
+    if (Object.hasOwn(shape, key)) return formsOf(shape[key]);
+    return formsOf(items?.[Number(key)] ?? rest ?? valueType ?? element ?? catchall);
+  });
 }
 
 /** Whether a form leaves it to a function what it accepts. */

@@ -51,7 +51,7 @@ export function describeYamlError(
   return fail('expected KEY: VALUE');
 }
 
-export const noBreakAdvice =
+const noBreakAdvice =
   'replace the no-break spaces, which come from copying a web page, with ordinary ones';
 
 /** Finds a no-break space where YAML needs a space. It then causes errors that say something else. */

@@ -1,3 +1,4 @@
+import { encodingProblem } from '@tserf/core/internal';
 import {
   type DocumentOptions,
   isAlias,
@@ -21,7 +22,6 @@ import {
 } from './source-tree.js';
 import {
   describeYamlError,
-  noBreakAdvice,
   noBreakSpaceIn,
   quoted,
   quoteIt,
@@ -32,16 +32,21 @@ interface SourceOptions {
   readonly isYaml: boolean;
   /** Keys that are safe to quote in errors. Any other text may be a secret. */
   readonly knownKeys?: ReadonlySet<string>;
+  /** A `stored` file was accepted earlier, so its characters are not examined. */
+  readonly origin?: 'submitted' | 'stored';
 }
+
+type YamlOptions = Required<Omit<SourceOptions, 'isYaml'>>;
 
 /** @throws {SourceSyntaxError} */
 export function readSource(
   text: string,
-  { isYaml, knownKeys = new Set() }: SourceOptions,
+  { isYaml, knownKeys = new Set(), origin = 'submitted' }: SourceOptions,
 ): SourceValue {
   if (!isYaml) return readJsonSource(text);
   try {
-    return readYaml(text, knownKeys);
+    // The library doesn't end a line at a lone CR, so one comment could swallow the whole file.
+    return readYaml(text.replace(/\r(?!\n)/g, '\n'), { knownKeys, origin });
   } catch (error) {
     throw error instanceof SourceSyntaxError ? (noBreakSpaceIn(text) ?? error) : error;
   }
@@ -52,7 +57,8 @@ export function readSource(
  * unquoted strings, such as `rpc_auth: *s3cret`. `%YAML 1.1`, in which `on` is true and `010` is
  * eight, is also rejected.
  */
-function readYaml(text: string, knownKeys: ReadonlySet<string>): SourceValue {
+function readYaml(text: string, options: YamlOptions): SourceValue {
+  const { knownKeys } = options;
   const lines = new LineCounter();
   const document = parse(text, {
     lineCounter: lines,
@@ -84,7 +90,7 @@ function readYaml(text: string, knownKeys: ReadonlySet<string>): SourceValue {
     ? 'comments must start with "#"'
     : separatorProblem(first, knownKeys);
   if (typo !== undefined) throw new SourceSyntaxError(typo, { line: 1, column: 1 });
-  return new YamlReader(text, lines, knownKeys).value(contents, 0, 0);
+  return new YamlReader(text, lines, options).value(contents, 0, 0);
 }
 
 function parse(text: string, options: ParseOptions & DocumentOptions & SchemaOptions) {
@@ -101,11 +107,13 @@ class YamlReader {
   readonly #text: string;
   readonly #lines: LineCounter;
   readonly #knownKeys: ReadonlySet<string>;
+  readonly #origin: YamlOptions['origin'];
 
-  constructor(text: string, lines: LineCounter, knownKeys: ReadonlySet<string>) {
+  constructor(text: string, lines: LineCounter, { knownKeys, origin }: YamlOptions) {
     this.#text = text;
     this.#lines = lines;
     this.#knownKeys = knownKeys;
+    this.#origin = origin;
   }
 
   /** `keyOffset` is the offset of the key or list that contains the value. */
@@ -127,6 +135,7 @@ class YamlReader {
     const { value, type } = node as Scalar<string | number | boolean | null>;
     const source = this.#text.slice(from, to);
     if (type === 'PLAIN') this.#rejectTypos(source, at);
+    this.#rejectOddCharacters(node as Scalar);
     return { type: 'scalar', value, source, at };
   }
 
@@ -134,11 +143,28 @@ class YamlReader {
     const [from, to] = (node as Node | null)?.range ?? [0, 0];
     const at = this.#at(from);
     this.#rejectIndicators(node, from);
-    if (!isScalar(node)) throw new SourceSyntaxError('a key must be a string', at);
-    if (this.#text[from] === '\u00a0') throw new SourceSyntaxError(noBreakAdvice, at);
+    if (!isScalar(node))
+      throw new SourceSyntaxError(
+        'a key must be a string: put a value that starts with "{" in quotes',
+        at,
+      );
+    this.#rejectOddCharacters(node);
     // Use the key as written, so that `1.10:` is the key "1.10".
     const key = typeof node.value === 'string' ? node.value : this.#text.slice(from, to);
     return { key, at, value: this.value(value, depth + 1, from) };
+  }
+
+  /** Rejects what could not be decoded, and what comes along when text is copied from a web page. */
+  #rejectOddCharacters({ range, type }: Scalar): void {
+    if (this.#origin === 'stored') return;
+    const [from = 0, to = 0] = range ?? [];
+    const source = this.#text.slice(from, to);
+    const odd = type === 'PLAIN' ? /[\ufffd\u200b\ufeff]|^\u00a0|\u00a0$/ : /\ufffd/;
+    const found = odd.exec(source);
+    if (found === null) return;
+    const problem =
+      encodingProblem(found[0]) ?? 'has an invisible character here: remove it, or use quotes';
+    throw new SourceSyntaxError(`the line ${problem}`, this.#at(from + found.index));
   }
 
   #rejectDuplicates(entries: readonly SourceEntry[]): void {

@@ -1,7 +1,7 @@
-import { readdir, readFile, stat } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import tls, { type SecureContext } from 'node:tls';
-import { systemErrorText } from '@tserf/core/internal';
+import { readTextFile, systemErrorText } from '@tserf/core/internal';
 import { HttpError } from './http-error.js';
 
 /** Locations of system CA bundles. The first one that exists is used. */
@@ -108,7 +108,7 @@ async function hashedFiles(dirs: readonly string[]): Promise<string[]> {
 }
 
 async function requiredCertificates(file: string): Promise<string[]> {
-  const text = await readFile(file, 'latin1').catch((error) => {
+  const text = await readTextFile(file, 'none').catch((error) => {
     throw new HttpError('TLS', `cannot read the CA file ${file}: ${systemErrorText(error)}`);
   });
   const found = text.match(pemCertificate);

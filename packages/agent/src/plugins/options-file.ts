@@ -13,6 +13,8 @@ import {
 } from '../config/source-tree.js';
 import { TserfError } from '../system/tserf-error.js';
 
+type Origin = 'submitted' | 'stored';
+
 const shownLimit = 20;
 
 /** Finding misspelled keys takes quadratic time, and the file may be hostile. */
@@ -23,6 +25,7 @@ const examinedLimit = 50;
  * resolves no references, and rejects a value that is one.
  *
  * @param name The name of the file in errors.
+ * @param origin A `stored` file was accepted earlier, so it may have garbled or invisible characters.
  * @returns The data as it is written, which is valid input for the schema and can be stored as JSON.
  * @throws {TserfError} With the code `INVALID`, and a line such as `app.yaml:3:1: …` per problem.
  */
@@ -30,8 +33,9 @@ export async function parseOptionsFile(
   name: string,
   text: string,
   schema: StandardSchemaV1,
+  origin: Origin = 'submitted',
 ): Promise<unknown> {
-  const root = await syntaxTreeOf(name, text);
+  const root = await syntaxTreeOf(name, text, origin);
   // The file's author must not read the agent's environment or files.
   const references = literalsIn(root)
     .filter(({ text }) => parseReference(text) !== undefined)
@@ -51,11 +55,11 @@ export async function parseOptionsFile(
   throw invalidFile(name, problems, issues.length - examined.length);
 }
 
-async function syntaxTreeOf(name: string, text: string): Promise<SourceValue> {
+async function syntaxTreeOf(name: string, text: string, origin: Origin): Promise<SourceValue> {
   // Loaded on demand, because most plugins read no YAML.
   const { readSource } = await import('../config/yaml-source.js');
   try {
-    return readSource(text, { isYaml: true });
+    return readSource(text, { isYaml: true, origin });
   } catch (error) {
     if (!(error instanceof SourceSyntaxError)) throw error;
     throw invalidFile(name, [{ at: error.at, text: error.message }]);

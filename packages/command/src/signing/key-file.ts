@@ -1,10 +1,18 @@
 import { open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { decodeText, errorCode, readTextFile, systemErrorText } from '@tserf/core/internal';
+import {
+  decodeText,
+  errorCode,
+  readAtMost,
+  readTextFile,
+  systemErrorText,
+} from '@tserf/core/internal';
 import { Ed25519Key, parsePrivateKey } from '@tserf/signing';
 import type { Io } from '../output/io.js';
 import { CommandError } from '../output/output.js';
 import { runOpenSsh, withPrivateDir } from './openssh.js';
+
+const keyLimitBytes = 1_024 ** 2;
 
 /** A private key file. */
 export interface PrivateKeyFile {
@@ -35,7 +43,8 @@ export async function readPrivateKey(path: string): Promise<PrivateKeyFile | und
   if (file === undefined) return undefined;
   try {
     const stats = await file.stat();
-    const content = await file.readFile();
+    const content = await readAtMost(file.createReadStream({ autoClose: false }), keyLimitBytes);
+    if (content === undefined) throw new CommandError('too large for a private key');
     const text = `${decodeText(content, 'none').trim().replaceAll('\r\n', '\n')}\n`;
     if (text === '\n') throw new CommandError('the file is empty');
     if (text.startsWith('PuTTY-User-Key-File-'))

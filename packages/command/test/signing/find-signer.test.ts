@@ -196,7 +196,7 @@ test('lists every unusable key with the reason', async () => {
 
   expect(error).toMatch(/~\/.ssh\/id_ed25519: the key SHA256:\S+ is not in the operators file/);
   expect(error).toContain('~/.ssh/work: ada does not have the role deploy.shop@tserf');
-  expect(error).toContain('~/.ssh/id_rsa: not a private key');
+  expect(error).toContain('~/.ssh/id_rsa: a key in the format of PuTTY');
   expect(error).toContain('~/.ssh/id_ecdsa: the file is empty');
   expect(error).toMatch(/ssh-agent at ~\/gone: .*No such file/);
   await expect(signer({ identity: 'missing' })).rejects.toThrow(/missing: no such file/);

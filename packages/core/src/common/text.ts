@@ -8,10 +8,17 @@ import { readAtMost } from './read-at-most.js';
 export const textFileLimitBytes = 64 * 1_024 ** 2;
 
 /**
- * Where bytes that could not be decoded are an error. Comments start with `#`. `none` is for what
- * was accepted earlier, and for files that are only searched.
+ * Where an undecodable byte is an error. It never matters in a comment.
+ *
+ * - `all-but-comments`: in any line that doesn't start with `#`.
+ * - `by-parser`: the caller asks `encodingProblem` about each value, since only it can tell what is
+ *   a comment. A file with two encodings is still refused here.
+ * - `none`: for what was accepted earlier, and for files that are only searched.
  */
-export type TextCheck = 'all' | 'all-but-comments' | 'none';
+export type TextCheck = 'all' | 'all-but-comments' | 'by-parser' | 'none';
+
+/** What the line break of appended UTF-8 becomes if it is read as UTF-16. */
+const appendedLineEnd = /\u0a0d|[\u0a09-\u0a7e\ufffd]$/;
 
 /** A file is not text in a supported encoding. The message never quotes it. */
 export class TextError extends Error {
@@ -35,10 +42,17 @@ export class TextError extends Error {
  */
 export function decodeText(bytes: Uint8Array, check: TextCheck = 'all'): string {
   const text = legacyHookDecode(bytes, 'utf-8');
-  if (check === 'none' || encodingProblem(text) === undefined) return text;
+  if (check === 'none') return text;
+  const appendedAt = bytes[0] === 0xff && bytes[1] === 0xfe ? text.search(appendedLineEnd) : -1;
+  if (appendedAt >= 0) {
+    const line = text.slice(0, appendedAt).split('\n').length;
+    throw new TextError(line, 'is not in UTF-16, as the file began (save the file as UTF-8)');
+  }
+  if (encodingProblem(text) === undefined) return text;
   for (const [index, line] of text.split('\n').entries()) {
-    const isSkipped = check === 'all-but-comments' && !line.includes('\0');
-    const problem = encodingProblem(isSkipped ? withoutComment(line) : line);
+    const isSkipped =
+      check === 'by-parser' || (check === 'all-but-comments' && line.startsWith('#'));
+    const problem = isSkipped && !line.includes('\0') ? undefined : encodingProblem(line);
     if (problem !== undefined) throw new TextError(index + 1, problem);
   }
   return text;
@@ -56,8 +70,4 @@ export function encodingProblem(text: string): string | undefined {
   if (text.includes('\0'))
     return 'has NUL bytes, as when ">>" in PowerShell appends UTF-16 (save the file as UTF-8)';
   return text.includes('\ufffd') ? 'is not UTF-8 (save the file as UTF-8)' : undefined;
-}
-
-function withoutComment(line: string): string {
-  return line.replace(/("[^"]*"|(?<!\w)'[^']*')|(?<!\S)#.*/gs, '$1');
 }

@@ -85,6 +85,7 @@ describe.for(['a directory', 'an archive'])('from %s', (kind) => {
     ['ci', 'contains a private key', `${key}`],
     ['account.json', 'contains a private key', JSON.stringify({ key })],
     ['a.png', 'is a Git LFS pointer', 'version https://git-lfs.github.com/spec/v1\noid sha256:0'],
+    ['.tserfignore.txt', 'has no effect', '*.log'],
     ['boot', 'is a shell script with a byte order mark', '\ufeff#!/bin/bash\nls\n'],
     ['start', 'is a shell script with Windows line endings', '#!/usr/bin/env bash\r\nls\r\n'],
   ])('refuses %s, which %s', async ([path = '', problem, text = '']) => {

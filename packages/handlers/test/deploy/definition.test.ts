@@ -263,7 +263,7 @@ describe('a definition as people save it', () => {
   });
 
   test.each([
-    [Buffer.from('run: ./Zürich', 'latin1'), 'line 1 is not UTF-8'],
+    [Buffer.from('run: ./Zürich', 'latin1'), ':1:9: the line is not UTF-8'],
     [Buffer.from('jobs: { a: { cron: "@daily", timezone: BST, run: a } }'), 'is ambiguous'],
   ])('%s is refused, unless it was signed earlier', async (bytes, message) => {
     await expect(parseDefinition(bytes)).rejects.toThrow(message);

@@ -44,6 +44,7 @@ export class IgnoreRules {
    */
   with(prefix: string, content: Uint8Array): IgnoreRules {
     const text = textOf(prefix + ignoreFile, content);
+    refuseWindowsPaths(prefix + ignoreFile, text);
     const patterns = ignore(ignoreOptions).add(text);
     const lines = new Set(text.split('\n').map((line) => line.trimEnd()));
     return new IgnoreRules([{ prefix, patterns, lines }, ...this.#files]);
@@ -70,6 +71,14 @@ export class IgnoreRules {
       return [posix.basename(path), relative, `/${relative}`].some((name) => lines.has(`!${name}`));
     });
   }
+}
+
+/** A backslash escapes the next character, so `logs\a.log` would match nothing. */
+function refuseWindowsPaths(path: string, text: string): void {
+  const isWindowsPath = (line: string) => /^[^#].*\\(\w|$)/.test(line.replaceAll('\\\\', '_'));
+  const index = text.split(/\r?\n/).findIndex(isWindowsPath);
+  if (index >= 0)
+    throw new ManifestError(`${path}: line ${index + 1} has a backslash: use / in paths`);
 }
 
 function textOf(path: string, content: Uint8Array): string {

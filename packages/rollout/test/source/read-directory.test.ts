@@ -161,3 +161,9 @@ test('an ignore file that never ends is refused', () => {
 
   expect(() => entriesIn(dir)).toThrow('.tserfignore must be a regular file of up to 1 MB');
 });
+
+test.each(['logs\\a.log', '.\\notes.txt', 'Temp\\'])('the Windows path %s is refused', (line) => {
+  const dir = tree({ '.tserfignore': `# a\\b\r\n\\#a\\ \r\n${line}\r\n`, a: '' });
+
+  expect(() => entriesIn(dir)).toThrow('.tserfignore: line 3 has a backslash');
+});

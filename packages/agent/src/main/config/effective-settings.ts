@@ -40,7 +40,10 @@ export function handlerEntry(handler: HandlerConfig): SettingValue {
   return {
     ...(name === undefined ? {} : { name }),
     ...(isPlugin(runs)
-      ? { use: runs.use, ...(runs.with === undefined ? {} : { with: runs.with as SettingValue }) }
+      ? {
+          use: runs.use,
+          ...(runs.with === undefined ? {} : { with: (runs.texts ?? runs.with) as SettingValue }),
+        }
       : { script: runs }),
     ...(on === undefined ? {} : { on }),
     ...(schedule?.type === 'every' && { every: formatGoDuration(schedule.intervalMs) }),

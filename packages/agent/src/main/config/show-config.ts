@@ -1,5 +1,14 @@
 import { resolve } from 'node:path';
-import { Document, isMap, isScalar, isSeq, type Node, type Pair, type Scalar } from 'yaml';
+import {
+  Document,
+  isMap,
+  isScalar,
+  isSeq,
+  type Node,
+  type Pair,
+  type Scalar,
+  type ScalarTag,
+} from 'yaml';
 import { located, originOf, sourceOf } from '../../config/layers.js';
 import { originText } from '../../config/origin.js';
 import { redacted } from '../../config/reference-mistakes.js';
@@ -96,8 +105,40 @@ function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingVal
   // Make the path absolute, because the output may be saved in another directory.
   const use = runs.use.startsWith('.') ? resolve(runs.dir, runs.use) : runs.use;
   // Hide plugin options, which may contain passwords or URLs with credentials.
-  const options = showsSecrets || runs.with === undefined ? (runs.texts ?? runs.with) : redacted;
-  return handlerEntry({ ...handler, runs: { ...runs, use, with: options } });
+  const options =
+    showsSecrets || runs.with === undefined ? spelled(runs.with, runs.texts) : redacted;
+  return handlerEntry({ ...handler, runs: { ...runs, use, with: options, texts: undefined } });
+}
+
+/** A scalar such as `1.10`, which is printed without quotes, since a plugin may need a number. */
+class Spelling {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+
+  toJSON(): string {
+    return this.text;
+  }
+}
+
+const spellingTag: ScalarTag = {
+  tag: '!spelling',
+  default: true,
+  identify: (value) => value instanceof Spelling,
+  resolve: (text) => text,
+  stringify: ({ value }) => (value as Spelling).text,
+};
+
+function spelled(value: unknown, texts: unknown): unknown {
+  if (texts === undefined || texts === value) return value;
+  if (typeof texts === 'string') return typeof value === 'string' ? value : new Spelling(texts);
+  const inner = (key: string | number, item: unknown) => spelled(item, Object(texts)[key]);
+  if (Array.isArray(value)) return value.map((item, index) => inner(index, item));
+  return Object.fromEntries(
+    Object.entries(Object(value)).map(([key, item]) => [key, inner(key, item)]),
+  );
 }
 
 /** Puts each unresolved reference back in the place of its stand-in. */
@@ -109,7 +150,7 @@ function withUnresolved(
   const inner = (step: string | number, item: SettingValue) =>
     withUnresolved(item, [...path, String(step)], referenceAt);
   if (Array.isArray(value)) return value.map((item, index) => inner(index, item));
-  if (typeof value === 'object' && value !== null)
+  if (typeof value === 'object' && value !== null && !(value instanceof Spelling))
     return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, inner(key, item)]));
   const reference = referenceAt(path);
   return reference?.type === 'unresolved' ? reference.text : value;
@@ -181,7 +222,7 @@ function jsonText(settings: Effective, origins: Origins): string {
 }
 
 function yamlText(settings: Effective, origins: Origins): string {
-  const document = new Document(fileOf(settings), { version: '1.2' });
+  const document = new Document(fileOf(settings), { version: '1.2', customTags: [spellingTag] });
   if (!isMap(document.contents)) throw new Error('expected the settings to be a map');
   for (const pair of document.contents.items as Pair<Scalar<string>, Node>[]) {
     comment(pair.key.value, pair.value, origins);

@@ -26,8 +26,9 @@ test.each<[string, Record<string, string | Buffer>]>([
   ['big-endian UTF-16', { 'a.yaml': Buffer.from(`\ufeff${tagsYaml}`, 'utf16le').swap16() }],
   [
     'Latin-1 in a comment',
-    { 'a.yaml': Buffer.concat([Buffer.from(tagsYaml), Buffer.from('# ü', 'latin1')]) },
+    { 'a.yaml': Buffer.concat([Buffer.from(tagsYaml), Buffer.from('role: "" # ü', 'latin1')]) },
   ],
+  ['lone carriage returns', { 'a.yaml': `# a\r${tagsYaml.replaceAll('\n', '')}` }],
   ['an uppercase name', { 'WEB.YAML': tagsYaml }],
   ["macOS's metadata", { 'web.yaml': tagsYaml, '._web.yaml': '\0\x05\x16\x07' }],
   ['a file with only comments', { 'a.yaml': tagsYaml, 'b.yaml': '---\n# Nothing yet.\n' }],
@@ -36,7 +37,10 @@ test.each<[string, Record<string, string | Buffer>]>([
 });
 
 test.each<[string, string | Buffer, string]>([
-  ['a.yaml', Buffer.from(tagsYaml, 'latin1'), 'a.yaml:2:1: the line is not UTF-8'],
+  ['a.yaml', Buffer.from(tagsYaml, 'latin1'), 'a.yaml:2:10: the line is not UTF-8'],
+  ['a.yaml', Buffer.from('role: |\n  a #3 Zürich', 'latin1'), 'a.yaml:2:9: the line is not UTF-8'],
+  ['a.yaml', 'tags: { dc\u200b: eu }', 'a.yaml:1:11: the line has an invisible character'],
+  ['a.yaml', 'role: web\u00a0', 'a.yaml:1:10: the line has an invisible character'],
   ['a.yaml', 'tags:\n\u00a0\u00a0role: web\n', 'a.yaml:2:1: replace the no-break spaces'],
   ['a.yaml', 'tags:\n  \u00a0role: web\n', 'a.yaml:2:3: replace the no-break spaces'],
   ['a.yaml', 'tags:\n  role:\u00a0web\n  a: b', 'a.yaml:2:8: replace the no-break spaces'],
@@ -71,13 +75,17 @@ test('a plugin gets text as it is written wherever it expects text, also from me
     batch: z.union([z.int(), z.string()]),
     body: z.unknown(),
     every: duration(),
+    share: z.union([z.number(), z.string().regex(/%$/)]),
+    pair: z.tuple([z.enum(['1.10']), z.object({}).catchall(z.string())]),
   });
   const { use, release } = registerPlugin(defineHandler({ name: 'sample', options, onUser() {} }));
   onTestFinished(release);
   const entry = (rest: string) => `handlers: [{ use: "${use}", ${rest} }]`;
   const flags = flagsFor({
     'a.yaml': entry('with: { items: [{ name: 8 }], batch: 2, every: 1s }'),
-    'b.yaml': entry('with: { items: [{ name: 007 }], ratio: 0.50, overlap: False, body: [1.10] }'),
+    'b.yaml': entry(
+      'with: { items: [{ name: 007 }], ratio: 0.50, overlap: False, body: [1.10, 1234567890123456789], share: 0.50, pair: [1.10, { a: 007 }] }',
+    ),
     'c.yaml': entry(
       'where: { name: ".*" }, with: { env: { V: 1.10, ID: 1234567890123456789, B: False } }',
     ),
@@ -95,7 +103,9 @@ test('a plugin gets text as it is written wherever it expects text, also from me
     ratio: 0.5,
     overlap: false,
     batch: 2,
-    body: [1.1],
+    body: [1.1, '1234567890123456789'],
+    share: 0.5,
+    pair: ['1.10', { a: '007' }],
     every: 1_000,
   });
 });

@@ -188,3 +188,15 @@ test.each(['signed', 'thread'])('a handler that is shown keeps %s: true', (key) 
 
   expect(handlerConfig(handlerSchema.parse(handlerEntry(handler)))).toEqual(handler);
 });
+
+test("a plugin's options are shown as they are written, so that they mean the same", async () => {
+  const schema =
+    "{ '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } }";
+  await write('a.mjs', `export default { name: 'a', options: ${schema}, onUser() {} }`);
+  const options = '{ ratio: 0.90, list: [007, "1.10"] }';
+  const file = await write('a.yaml', `handlers: [{ use: ./a.mjs, with: ${options} }]`);
+
+  const text = await show({ configPaths: [file] }, { showsSecrets: true });
+
+  expect(text).toMatch(/ratio: 0\.90\s+list:\s+- 007\s+- "1\.10"/);
+});

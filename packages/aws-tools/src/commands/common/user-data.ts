@@ -41,7 +41,7 @@ export async function userDataOf(
   if (file !== undefined)
     throw new OperationError('INVALID', '-agent and -user-data are mutually exclusive');
   const packages = withTserf(given);
-  const config = await read(agent, (path) => readTextFile(path, 'all-but-comments'));
+  const config = await read(agent, (path) => readTextFile(path, 'by-parser'));
   if (!/\.ya?ml$/i.test(agent))
     throw new OperationError(
       'INVALID',

@@ -1,6 +1,8 @@
-import { readFile, stat } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { errorCode, errorText, systemErrorText } from '../../common/error-text.js';
+import { readAtMost } from '../../common/read-at-most.js';
 import { withRemedy } from '../../common/remedy.js';
 import { decodeText } from '../../common/text.js';
 import { decodeKeyText, KeyTextError } from '../../wire/key-text.js';
@@ -53,14 +55,21 @@ async function readText(path: string): Promise<string> {
       `Failed to read keyring file: ${path} is ${size} bytes, over the limit of ${keyringLimitBytes}`,
     );
   }
-  const bytes = await readFile(path).catch((cause: unknown) => {
-    const step = errorCode(cause) === 'EISDIR' ? 'read' : 'open';
-    const reason = `${step} ${path}: ${systemErrorText(cause)}`;
-    throw withRemedy(
-      new KeyringFileError(`Failed to read keyring file: ${reason}`, { cause }),
-      'it must be a file that this user can read',
+  const bytes = await readAtMost(createReadStream(path), keyringLimitBytes).catch(
+    (cause: unknown) => {
+      const step = errorCode(cause) === 'EISDIR' ? 'read' : 'open';
+      const reason = `${step} ${path}: ${systemErrorText(cause)}`;
+      throw withRemedy(
+        new KeyringFileError(`Failed to read keyring file: ${reason}`, { cause }),
+        'it must be a file that this user can read',
+      );
+    },
+  );
+  // A pipe has no size.
+  if (bytes === undefined)
+    throw new KeyringFileError(
+      `Failed to read keyring file: ${path} is over the limit of ${keyringLimitBytes} bytes`,
     );
-  });
   try {
     return decodeText(bytes);
   } catch (cause) {

@@ -91,11 +91,11 @@ export async function parseDefinition(
   bytes: Uint8Array,
   origin: Origin = 'submitted',
 ): Promise<Definition> {
-  const text = decodeText(bytes, origin === 'stored' ? 'none' : 'all-but-comments');
+  const text = decodeText(bytes, origin === 'stored' ? 'none' : 'by-parser');
   const schema = definitionSchema.superRefine((layer, context) =>
     checkSchedules(layer, context, origin),
   );
-  return (await parseOptionsFile(definitionFile, text, schema)) as Definition;
+  return (await parseOptionsFile(definitionFile, text, schema, origin)) as Definition;
 }
 
 /**

@@ -38,7 +38,7 @@ export function reviewFiles(files: FileSet, dir: string | undefined): FilesRevie
     const secret = credential ?? local?.found.get(path);
     const problem = credential
       ? `${credential} (${secretAdvice})`
-      : (secret ?? describeDefect(start));
+      : (secret ?? describeDefect(path, start));
     if (problem !== undefined && !files.includedByName.has(path)) refused.set(path, problem);
     else if (secret !== undefined && mode & 0o004)
       warnings.push(
@@ -59,7 +59,8 @@ const markedScript = /^(\xef\xbb\xbf#!|\xff\xfe#\0!)/;
 
 const secretAdvice = 'releases are not encrypted: use "tserf secret set" or "tserf push -secret"';
 
-function describeDefect(start: string): string | undefined {
+function describeDefect(path: string, start: string): string | undefined {
+  if (/(^|\/)\.tserfignore\.txt$/.test(path)) return 'has no effect (remove ".txt" from its name)';
   if (/^version https:\/\/git-lfs\.github\.com\/spec\/v1\r?\n/.test(start))
     return 'is a Git LFS pointer instead of the file (run "git lfs pull")';
   if (markedScript.test(start) && /^.*\b(ba|da|k|z)?sh\b/.test(start.replaceAll('\0', '')))

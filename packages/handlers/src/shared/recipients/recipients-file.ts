@@ -1,4 +1,4 @@
-import { appendFile, mkdir } from 'node:fs/promises';
+import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import {
@@ -49,9 +49,12 @@ export async function readRecipients(file: string): Promise<Recipient[]> {
 export async function addRecipients(file: string, recipients: readonly Recipient[]): Promise<void> {
   if (recipients.length === 0) return;
   const lines = recipients.map((recipient) => `${JSON.stringify(recipient)}\n`);
-  if (/[^\n]$/.test(await textOf(file))) lines.unshift('\n');
+  const text = await textOf(file);
+  if (/[^\n]$/.test(text)) lines.unshift('\n');
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+    // UTF-8 must not be appended to UTF-16.
+    if (text !== '' && (await readFile(file)).includes(0)) await writeFile(file, text);
     await appendFile(file, lines.join(''), { mode: 0o600 });
   } catch (error) {
     throw new CommandError(`cannot save the recipients: ${errorText(error)}`);

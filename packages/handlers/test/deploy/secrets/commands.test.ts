@@ -336,6 +336,8 @@ test('an env file can have 250 secrets with long names, and later changes keep t
   const names = Array.from({ length: 249 }, (_, index) => `SETTING_${index}`.padEnd(32, 'X'));
   const set = (input: string) => secret(`set large -env-file=- ${accept}`, { input });
 
+  const longer = names.map((name) => `${name}${name}=a\n`).join('');
+  expect(await set(longer)).toMatchObject(exitsWith(1, 'split the file'));
   expect(await set(names.map((name) => `${name}=a\n`).join(''))).toMatchObject({ code: 0 });
   expect(await set('A=a')).toMatchObject({ code: 0 });
   await release('large');

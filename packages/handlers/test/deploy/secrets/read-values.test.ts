@@ -13,6 +13,7 @@ const piped = (input: string | Uint8Array) => recordIo({ input: Buffer.from(inpu
 
 test.each([
   ['A=b', 'b'],
+  ['A=b # Z\ufffdrich', 'b'],
   ['# comment\r\n\r\n  export A = b c  # why\r\n', 'b c'],
   ['A=p#ss$word=', 'p#ss$word='],
   ['A=#1', '#1'],
@@ -36,6 +37,10 @@ test.each([
   ['B="sword:$A@db"', 'does not expand'],
   ['B=$(cat swordfish)', 'does not expand'],
   ['B=`swordfish`', 'backticks'],
+  ['B=swordfish\u200b', 'invisible character'],
+  ['B=sword\rC=fish', 'invisible character'],
+  ['B="C:\\temp\\swordfish"', 'begins an escape'],
+  ['B="sword #f\ufffdsh"', 'is not UTF-8'],
   ['B=\u201csword fish\u201d', 'curly quotes'],
   ['B=sword\\ fish', 'backslash'],
   ['B="encrypted:swordfish"', 'decrypt'],

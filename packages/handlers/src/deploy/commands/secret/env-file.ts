@@ -1,10 +1,11 @@
+import { encodingProblem } from '@tserf/agent/experimental';
 import { CommandError } from '@tserf/command';
 import { nameProblem } from '../../secrets/names.js';
 
 const ignoredLine = /[ \t]*(#.*)?(\n|$)/y;
 
 const assignment =
-  /[ \t]*(?:export[ \t]+)?([^\s=]+)[ \t]*=(?:[ \t]*'([^']*)'|[ \t]*"((?:[^"\\]|\\[\s\S])*)"|(?![ \t]*['"])(.*))(?:[ \t]+#.*|[ \t]*)(?:\n|$)/y;
+  /[ \t]*(?:export[ \t]+)?([^\s=]+)[ \t]*=(?:[ \t]*'([^']*)'|[ \t]*"((?:[^"\\]|\\[\s\S])*)"|(?![ \t]*['"])([^\n]*))(?:[ \t]+#.*|[ \t]*)(?:\n|$)/y;
 
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
@@ -39,10 +40,12 @@ export function parseEnvFile(
       new CommandError(`${file}, line ${text.slice(0, offset).split('\n').length}: ${problem}`);
     if (match === undefined) throw fail('expected NAME=value, with matching quotes');
     const [line, name = '', single, double, rest = ''] = match;
-    const bare = rest.replace(/[ \t]#.*/, '').trim();
+    const bare = rest.replace(/[ \t]#.*/s, '').trim();
     if (!/^[ \t]*(#|\n|$)/.test(line) && (names.length === 0 || names.includes(name))) {
       if (values.has(name)) throw fail(`${name} is set twice`);
-      const problem = nameProblem(name) ?? ambiguityOf(double, bare);
+      const garbled = encodingProblem(single ?? double ?? bare);
+      const problem =
+        nameProblem(name) ?? (garbled && `the value ${garbled}`) ?? ambiguityOf(double, bare);
       if (problem !== undefined) throw fail(problem);
       values.set(name, single ?? (double === undefined ? bare : unescaped(double)));
     }
@@ -60,6 +63,10 @@ function ambiguityOf(double: string | undefined, bare: string): string | undefin
     return `tserf cannot decrypt or look up this value (pipe the decrypted file to -env-file=- or, ${literally})`;
   if (/^[\u201c\u201d\u201e\u2018\u2019]/.test(bare))
     return `replace the curly quotes with straight ones (or, ${literally})`;
+  if (/[\r\u200b\ufeff]|\u00a0#/.test(bare))
+    return `the value has an invisible character (remove it or, ${literally})`;
+  if (/^[A-Za-z]:\\[^\\]/.test(double ?? ''))
+    return `in double quotes, a backslash begins an escape (${literally})`;
   if (/^`|\\/.test(bare))
     return `tools disagree about backticks and unquoted backslashes (${literally})`;
   return undefined;

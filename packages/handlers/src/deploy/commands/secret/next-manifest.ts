@@ -6,6 +6,10 @@ import { manifestLimits, namesIn, originPath, valuePath } from '../../secrets/ma
 import { secretsLimit } from '../../secrets/names.js';
 import type { Base } from '../../secrets/protocol.js';
 
+/** The room in a signed spec for the names that it sets, and what each takes beside its name. */
+const namesLimitBytes = 20_000;
+const digestBytes = 46;
+
 /** The names that a command changes. */
 export interface ChangedNames {
   readonly app: string;
@@ -26,6 +30,8 @@ export function keptNames({ files }: Base, { app, set, unset }: ChangedNames): s
   const kept = known.filter((name) => !set.includes(name) && !unset.includes(name));
   if (kept.length + set.length > secretsLimit)
     throw new CommandError(`an app can have at most ${secretsLimit} secrets`);
+  if (set.reduce((sum, name) => sum + name.length + digestBytes, 0) > namesLimitBytes)
+    throw new CommandError('the names are too long to be signed at once: split the file in two');
   return kept;
 }
 

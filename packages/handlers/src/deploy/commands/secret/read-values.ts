@@ -24,7 +24,7 @@ export type Values = ReadonlyMap<string, Uint8Array>;
 export async function readEnvFile(file: string, names: readonly string[], io: Io): Promise<Values> {
   const source = file === '-' ? 'standard input' : file;
   const stream = file === '-' ? io.input : createReadStream(file);
-  const all = parseEnvFile(await readText(stream, source, 'all-but-comments'), source, names);
+  const all = parseEnvFile(await readText(stream, source, 'by-parser'), source, names);
   if (all.size === 0 && names.length === 0)
     throw new CommandError(`${source} does not set any variables`);
   const values = new Map<string, Uint8Array>();
