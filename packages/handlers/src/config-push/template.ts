@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { decodeText, errorText, memberSelector } from '@tserf/agent/experimental';
 import { type HandlerContext, runJob, TserfError } from '@tserf/agent/plugin';
 import type { SerfMember, Tags } from '@tserf/core';
@@ -63,7 +64,8 @@ async function run(
   };
   const module = new URL('./render.js', import.meta.url);
   try {
-    const text = decodeText(source, job === 'check' ? 'all' : 'none');
+    // Any valid UTF-8 was accepted earlier, even with NUL or U+FFFD.
+    const text = decodeText(source, job === 'render' && isUtf8(source) ? 'none' : 'all');
     return await runJob<typeof render>(module, job, { text, variables }, { signal, timeoutMs });
   } catch (error) {
     throw new TserfError('INVALID', `${path}: ${errorText(error)}`);

@@ -116,7 +116,7 @@ describe('a directory', () => {
     const latin1 = specFor('/etc/', { a: Buffer.from('Größe', 'latin1') }, { isTemplate: true });
 
     await node.push(spec);
-    await expect(node.push(latin1)).rejects.toThrow('/etc/a is not UTF-8');
+    await expect(node.push(latin1)).rejects.toThrow('/etc/a: line 1 is not UTF-8');
 
     expect(node.files()).toEqual({ a: 'self', 'b/c': 'plain' });
     expect(await node.open(spec).difference?.(spec)).toBeUndefined();
