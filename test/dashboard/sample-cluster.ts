@@ -177,7 +177,7 @@ function specOf(role: string, version: string, previous: string): Resource['spec
 export function withSync(resource: Omit<Resource, 'sync'> & Partial<Resource>): Resource {
   const { nodes, sync } = resource;
   const states = nodes.map(({ state, problem }) => ({ isCurrent: state === 'current', problem }));
-  return { ...resource, sync: { ...syncOf(states), stop: sync?.stop } };
+  return { ...resource, sync: { ...syncOf(states), stop: sync?.stop, leasedTo: sync?.leasedTo } };
 }
 
 const skipped = { name: 'web-7', state: 'skipped', reason: 'it has failed' } as const;

@@ -66,7 +66,8 @@ test("the load balancer, DNS and operators are notified when a node's service di
   await use('web-1', 'web-3');
   const traffic = new Traffic(haproxy.port);
   await eventually(
-    () => expect(messages).toEqual(['web: 2 of 3 serving; down on web-2 (connection refused)']),
+    () =>
+      expect(messages).toEqual(['[test] web: 2 of 3 serving; down on web-2 (connection refused)']),
     generous,
   );
   const seen = await site.run('web-1', 'uptime');
@@ -82,7 +83,7 @@ test("the load balancer, DNS and operators are notified when a node's service di
   await startWeb('web-2');
   await use(...nodes);
   await eventually(
-    () => expect(messages.slice(1)).toEqual(['web: 3 of 3 serving; up again on web-2']),
+    () => expect(messages.slice(1)).toEqual(['[test] web: 3 of 3 serving; up again on web-2']),
     generous,
   );
   traffic.served = {};

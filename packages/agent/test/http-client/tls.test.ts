@@ -9,17 +9,23 @@ import { httpRequest } from '../../src/http-client/client.js';
 import { bodyOf, certificateIssuer, listen, withCleanEnvironment } from './servers.js';
 
 /** A directory that stands in for `/etc/ssl` and `/etc/pki`. */
-const system = vi.hoisted(() => ({ dir: '' }));
+const system = vi.hoisted(() => ({
+  dir: '',
+  moved: (path: string): string => path.replace(/^\/etc\/(ssl|pki)(\/certs)?/, system.dir),
+}));
 
 vi.mock('node:fs/promises', async (original) => {
   const fs = await original<typeof import('node:fs/promises')>();
-  const moved = (path: string) => path.replace(/^\/etc\/(ssl|pki)(\/certs)?/, system.dir);
   return {
     ...fs,
-    stat: (path: string) => fs.stat(moved(path)),
-    readdir: (path: string) => fs.readdir(moved(path)),
-    readFile: (path: string, encoding: 'latin1') => fs.readFile(moved(path), encoding),
+    stat: (path: string) => fs.stat(system.moved(path)),
+    readdir: (path: string) => fs.readdir(system.moved(path)),
   };
+});
+
+vi.mock('node:fs', async (original) => {
+  const fs = await original<typeof import('node:fs')>();
+  return { ...fs, createReadStream: (path: string) => fs.createReadStream(system.moved(path)) };
 });
 
 withCleanEnvironment();
