@@ -75,7 +75,7 @@ test('`event -wait` leaves out a library member', async () => {
   expect(code).toBe(0);
 });
 
-test('a fast plugin with `single` gets a whole burst', async () => {
+test('a fast plugin with `single` gets a whole burst', { tags: ['nightly'] }, async () => {
   await using cluster = new SingleCluster();
   await using library = await startWithLibrary(cluster);
   const { rpc } = cluster.get(owner);
