@@ -79,10 +79,10 @@ test('the guide works from empty servers through a deploy, a broken release and 
     if (heading.endsWith('install tserf')) docker('exec', '--detach', balancer, 'sh', '-c', ntfy);
   }
 
-  await isTold('shop: 2 of 3 serving; down on web-2');
+  await isTold('[production] shop: 2 of 3 serving; down on web-2');
   expect(inside(balancer, 'tserf members')).toContain('down=shop');
   inside(machine('web-2'), 'systemctl start nginx');
-  await isTold('shop: 3 of 3 serving; up again on web-2');
+  await isTold('[production] shop: 3 of 3 serving; up again on web-2');
   expect(inside(balancer, 'cat /messages').match(/"message":"[^"]*down on web-2/g)).toHaveLength(1);
   expect(inside(machine('web-3'), 'tserf history -verify /var/lib/tserf/*/audit.jsonl')).toMatch(
     /audit\.jsonl +[1-9]/,

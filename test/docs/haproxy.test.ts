@@ -298,9 +298,13 @@ async function powerOff(machine: Machine): Promise<void> {
   );
 }
 
+/** Returns the next message, without the name of the cluster that precedes it. */
 async function nextMessage(): Promise<string | undefined> {
   await eventually(() => expect(messages).not.toEqual([]), patiently);
-  return messages.shift();
+  const message = messages.shift();
+  const prefix = '[production] ';
+  expect(message?.slice(0, prefix.length)).toBe(prefix);
+  return message?.slice(prefix.length);
 }
 
 /** Returns the next message, and asserts that no other follows. */
