@@ -18,6 +18,8 @@ export interface MemberRecord {
    * or left.
    */
   readonly leaveTimeMs: number | undefined;
+  /** When the member last came back after it had left or failed, in monotonic milliseconds. */
+  readonly returnedMs: number | undefined;
   /** The incarnation with which the member last left or failed. */
   readonly departedIncarnation: number;
   /**

@@ -126,6 +126,12 @@ export class Members {
     return this.#membersOf(this.#left);
   }
 
+  /** Whether a member is alive, and came back later than `sinceMs`. */
+  hasReturned(name: string, sinceMs: number): boolean {
+    const { member, returnedMs } = this.#byName.get(name) ?? {};
+    return member?.status === 'alive' && returnedMs !== undefined && returnedMs > sinceMs;
+  }
+
   /** Whether a member other than this node has one of these statuses. */
   hasOther(...statuses: readonly MemberStatus[]): boolean {
     for (const { member } of this.#byName.values()) {
@@ -238,6 +244,7 @@ export class Members {
       member: describeMember(from, status),
       statusLTime: intent?.ltime ?? 0,
       leaveTimeMs: undefined,
+      returnedMs: undefined,
       departedIncarnation: 0,
       leavingSinceMs: status === 'leaving' ? nowMs : undefined,
       prunedMs: undefined,
@@ -267,8 +274,8 @@ export class Members {
       leaveTimeMs !== undefined &&
       nowMs - leaveTimeMs < this.#options.flapTimeoutMs;
     if (isFlap) this.#flaps += 1;
-    const member = describeMember(from, 'alive');
-    this.#emitEvent('member-join', this.#setStatus(record, 'alive', { member }).member);
+    const changes = { member: describeMember(from, 'alive'), returnedMs: nowMs };
+    this.#emitEvent('member-join', this.#setStatus(record, 'alive', changes).member);
   }
 
   #keepIntent(name: string, kind: 'join' | 'leave', ltime: number, nowMs: number): boolean {

@@ -120,10 +120,14 @@ export class StateExchange {
    * Applies the members that left first, each at its status time plus one. Applying the same time
    * as a join would block the leave. A node that has come back finds its own name in this list and
    * refutes it.
+   *
+   * The sender may not have heard yet of a member that has just come back. Believing it would mark
+   * that member as leaving, and its next crash would pass for a leave (protocol/serf §16.2).
    */
   *#mergeStatuses(state: SerfState): Steps<void> {
-    const { self } = this.#context;
+    const { self, nowMs, options } = this.#context;
     const { intents, members } = this.#parts;
+    const recentMs = nowMs - options.broadcastTimeoutMs;
     const left = new Set(state.leftMembers);
     let index = 0;
     for (const node of left) {
@@ -131,7 +135,8 @@ export class StateExchange {
       index += 1;
       const ltime = (state.statusLTimes.get(node) ?? 0) + 1;
       if (node === self) intents.refuteLeft(ltime);
-      else intents.applyLeave({ ltime, node, prune: false });
+      else if (!members.hasReturned(node, recentMs))
+        intents.applyLeave({ ltime, node, prune: false });
     }
     for (const [node, ltime] of state.statusLTimes) {
       if (isNextStep(index)) yield;

@@ -249,6 +249,30 @@ describe('a received state', () => {
     expect(alpha.node.stats()['intent_queue']).toBe(queue);
   });
 
+  test.each([
+    [0, 'failed'],
+    [5_000, 'left'],
+  ])(
+    'that lists as left a member that came back %i ms ago makes its crash count as %s',
+    (agoMs, status) => {
+      const network = new Network();
+      const [alpha, beta] = network.cluster('alpha', 'beta') as [NodeUnderTest, NodeUnderTest];
+      beta.feed({ type: 'leave', request: 1 });
+      network.runFor(3_000);
+      const returned = network.start('beta', {}, beta.endpoint.port);
+      network.join(returned, alpha);
+      network.runFor(500 + agoMs);
+      expect(alpha.events.slice(-2)).toEqual(['member-leave beta', 'member-join beta']);
+
+      // The sender has got the join intent, but not yet the news that the member is alive.
+      alpha.mergeState({ statusLTimes: alpha.state().statusLTimes, leftMembers: ['beta'] });
+      returned.isUp = false;
+      network.runFor(30_000);
+
+      expect(alpha.node.member('beta')?.status).toBe(status);
+    },
+  );
+
   test('with a left member without a time makes it leave at time 1', () => {
     const { alpha } = withFailed('beta');
     const before = alpha.state().statusLTimes.get('beta') ?? 0;
