@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Check } from '@tserf/core/internal';
-import { lacksBridgeFilter } from './bridge-filter.js';
 import type { Engine } from './engine.js';
 import { whyNotLocal } from './locality.js';
 
@@ -26,7 +25,9 @@ export async function checkEngine(docker: Engine): Promise<readonly Check[]> {
     info.Driver === 'vfs' && 'the storage driver is vfs: every container copies its whole image',
     info.IPv4Forwarding === false &&
       'containers cannot reach other networks: IPv4 forwarding is off',
-    lacksBridgeFilter(info) &&
+    // Docker 28 always reports false, and turns the filter on once a network needs it.
+    info.BridgeNfIptables === false &&
+      Number.parseInt(version.Version, 10) < 28 &&
       'isolation between containers (icc off) is not enforced: bridge-nf-call-iptables is off',
     ...((info.Warnings as readonly string[] | null) ?? []),
     notLocal !== undefined &&

@@ -1,7 +1,8 @@
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { type BridgeInfo, lacksBridgeFilter } from '../engine/bridge-filter.js';
 import type { Engine } from '../engine/engine.js';
 import { unlessNotFound } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
@@ -25,7 +26,8 @@ export async function auditFirewall(docker: Engine): Promise<readonly FirewallFi
   const open = await inParallel(containers, 8, auditRpc);
   return [
     ...(usesNftables(info) ? [] : await auditRules(networks)),
-    ...auditEngine(info, networks),
+    ...auditEngine(info),
+    ...((await filtersBridges()) ? [] : auditUnfiltered(networks)),
     ...networks.flatMap((network) => {
       const inside = containers.filter(
         ({ NetworkSettings }) => network.name in NetworkSettings.Networks,
@@ -91,7 +93,7 @@ function bridgeOf(network: Network, kind: AddressKind): Bridge[] {
   return address === undefined ? [] : [{ network: name, interfaceName, address, allowsTraffic }];
 }
 
-interface EngineInfo extends BridgeInfo {
+interface EngineInfo {
   readonly Warnings?: readonly string[] | null;
   /** Absent before Docker 28.2, which always uses iptables. */
   readonly FirewallBackend?: { readonly Driver?: string } | null;
@@ -104,10 +106,7 @@ function usesNftables({ FirewallBackend }: EngineInfo): boolean {
   return FirewallBackend?.Driver?.startsWith('nftables') === true;
 }
 
-export function auditEngine(
-  info: EngineInfo,
-  networks: readonly Pick<Network, 'name' | 'allowsTraffic'>[],
-): FirewallFinding[] {
+export function auditEngine(info: EngineInfo): FirewallFinding[] {
   const findings: FirewallFinding[] = [];
   if (usesNftables(info)) {
     const text = `cannot tell whether networks are isolated: ${nftablesText}`;
@@ -118,13 +117,26 @@ export function auditEngine(
     const [text] = /API is accessible on .*/.exec(warning) ?? [];
     if (text !== undefined) findings.push({ id: 'open-engine', severity: 'high', text });
   }
-  if (!lacksBridgeFilter(info)) return findings;
-  for (const { name, allowsTraffic } of networks) {
-    if (allowsTraffic) continue;
-    const text = `${name}: icc is off, but the kernel does not filter packets within a bridge (net.bridge.bridge-nf-call-iptables)`;
-    findings.push({ id: 'bridge-not-filtered', severity: 'high', text });
-  }
   return findings;
+}
+
+/** Asks the kernel, because Docker 28 no longer does. The setting is missing without its module. */
+async function filtersBridges(): Promise<boolean> {
+  const path = '/proc/sys/net/bridge/bridge-nf-call-iptables';
+  return existsSync(path) && (await readFile(path, 'utf8')).trim() === '1';
+}
+
+/** Finds the networks whose isolation has no effect if the kernel doesn't filter bridges. */
+export function auditUnfiltered(
+  networks: readonly Pick<Network, 'name' | 'allowsTraffic'>[],
+): FirewallFinding[] {
+  return networks
+    .filter(({ allowsTraffic }) => !allowsTraffic)
+    .map(({ name }) => ({
+      id: 'bridge-not-filtered',
+      severity: 'high',
+      text: `${name}: icc is off, but the kernel does not filter packets within a bridge (net.bridge.bridge-nf-call-iptables)`,
+    }));
 }
 
 /** Checks the settings of a network that has `containers` running containers. */

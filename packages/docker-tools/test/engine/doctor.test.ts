@@ -37,6 +37,21 @@ test('reports what is missing and which command needs it', async () => {
   ]);
 });
 
+test.each([
+  ['27.5.1', true],
+  ['28.1.1', false],
+])('whether Docker %s is believed that bridges are unfiltered: %s', async (Version, isBelieved) => {
+  const docker = {
+    endpoint: { route: { kind: 'cli' } },
+    version: async () => ({ Version }),
+    info: async () => ({ BridgeNfIptables: false }),
+  } as unknown as Engine;
+
+  const checks = await checkEngine(docker);
+
+  expect(checks.some(({ text }) => text.includes('bridge-nf-call-iptables'))).toBe(isBelieved);
+});
+
 const allowed = 'map, listen and firewall have the required capabilities';
 
 test.each([

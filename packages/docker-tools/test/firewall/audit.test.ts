@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { auditEngine, auditNetwork } from '../../src/firewall/audit.js';
+import { auditEngine, auditNetwork, auditUnfiltered } from '../../src/firewall/audit.js';
 
 const networks = [
   { name: 'net-a', allowsTraffic: true },
@@ -10,7 +10,7 @@ test('finds settings that disable the rules, and an exposed engine API', () => {
   const warning =
     'WARNING: API is accessible on http://0.0.0.0:2375 without encryption.\n  Access to it is access to root.';
 
-  const found = auditEngine({ BridgeNfIptables: false, Warnings: [warning] }, networks);
+  const found = [...auditEngine({ Warnings: [warning] }), ...auditUnfiltered(networks)];
 
   expect(found).toEqual([
     {
@@ -36,7 +36,7 @@ test.each([
   (backend, ids) => {
     const info = backend === undefined ? {} : { FirewallBackend: backend };
 
-    const found = auditEngine(info, networks);
+    const found = auditEngine(info);
 
     expect(found.map(({ id }) => id)).toEqual(ids);
     for (const { severity, text } of found) {
@@ -59,8 +59,4 @@ test.each([
   expect(found).toEqual(
     ids.map((id) => ({ id, severity: 'low', text: expect.stringMatching(/^net-a: /) })),
   );
-});
-
-test('does not believe Docker 28 that bridges are unfiltered', () => {
-  expect(auditEngine({ BridgeNfIptables: false, ServerVersion: '28.1.1' }, networks)).toEqual([]);
 });
