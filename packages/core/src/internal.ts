@@ -93,6 +93,8 @@ export { syncDir, syncDirSync } from './common/sync-dir.js';
 export {
   decodeText,
   encodingProblem,
+  isMarkedScript,
+  type Provenance,
   readTextFile,
   type TextCheck,
   TextError,

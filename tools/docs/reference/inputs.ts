@@ -2,6 +2,7 @@ import { configLimitBytes } from '../../../packages/agent/src/config/config-file
 import { serviceLimit } from '../../../packages/agent/src/health/protocol.ts';
 import { referencedLimitBytes } from '../../../packages/agent/src/main/config/resolve-reference.ts';
 import { userDataLimitBytes } from '../../../packages/aws-tools/src/launch/plan.ts';
+import { tokenFileLimitBytes } from '../../../packages/command/src/rpc/rpc.ts';
 import { textFileLimitBytes } from '../../../packages/core/src/common/text.ts';
 import { keyringLimitBytes } from '../../../packages/core/src/engine/files/keyring-file.ts';
 import { pushLimits } from '../../../packages/handlers/src/config-push/file-content.ts';
@@ -25,6 +26,7 @@ export function inputSections(): Sections {
     ["A file of the agent's configuration", size(configLimitBytes)],
     ['The file of a reference', size(referencedLimitBytes)],
     ["A node's checks in `uptime`, or its apps in `deploy`", count(serviceLimit)],
+    ['`$TSERF_RPC_AUTH_FILE`', size(tokenFileLimitBytes)],
     ['A keyring file', size(keyringLimitBytes)],
     [
       'The operators and the revoked keys together, with each quote and line break counted twice',

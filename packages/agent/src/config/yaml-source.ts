@@ -1,3 +1,4 @@
+import type { Provenance } from '@tserf/core/internal';
 import { encodingProblem } from '@tserf/core/internal';
 import {
   type DocumentOptions,
@@ -33,7 +34,7 @@ interface SourceOptions {
   /** Keys that are safe to quote in errors. Any other text may be a secret. */
   readonly knownKeys?: ReadonlySet<string>;
   /** A `stored` file was accepted earlier, so its characters are not examined. */
-  readonly origin?: 'submitted' | 'stored';
+  readonly origin?: Provenance;
 }
 
 type YamlOptions = Required<Omit<SourceOptions, 'isYaml'>>;

@@ -1,7 +1,7 @@
 import { constants, existsSync } from 'node:fs';
 import { access, open } from 'node:fs/promises';
 import { win32 } from 'node:path';
-import { systemErrorText } from '@tserf/core/internal';
+import { isMarkedScript, systemErrorText } from '@tserf/core/internal';
 import { withDiskTimeout } from '../system/disk.js';
 import { leadingPathOf } from '../system/processes/program.js';
 import { CmdSyntaxError } from '../system/processes/windows.js';
@@ -68,7 +68,7 @@ const firstBytes = 256;
 
 async function interpreterProblem(file: string): Promise<string | undefined> {
   const start = await readStart(file).catch(() => '');
-  if (/^(\xef\xbb\xbf#!|\xff\xfe#\0!)/.test(start))
+  if (isMarkedScript(start))
     return `${file}: has a byte order mark before "#!", so its interpreter is not used (save it as UTF-8 without a BOM)`;
   const [line, interpreter] = /^#!\s*(\S+).*/.exec(start) ?? [];
   if (line === undefined || interpreter === undefined) return undefined;

@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import { printable } from '@tserf/core/internal';
+import { type Provenance, printable } from '@tserf/core/internal';
 import { asWritten, dataOf } from '../config/as-written.js';
 import { aboutKey } from '../config/issue-text.js';
 import { optionProblems } from '../config/option-problems.js';
@@ -12,8 +12,6 @@ import {
   type SourceValue,
 } from '../config/source-tree.js';
 import { TserfError } from '../system/tserf-error.js';
-
-type Origin = 'submitted' | 'stored';
 
 const shownLimit = 20;
 
@@ -33,7 +31,7 @@ export async function parseOptionsFile(
   name: string,
   text: string,
   schema: StandardSchemaV1,
-  origin: Origin = 'submitted',
+  origin: Provenance = 'submitted',
 ): Promise<unknown> {
   const root = await syntaxTreeOf(name, text, origin);
   // The file's author must not read the agent's environment or files.
@@ -55,7 +53,7 @@ export async function parseOptionsFile(
   throw invalidFile(name, problems, issues.length - examined.length);
 }
 
-async function syntaxTreeOf(name: string, text: string, origin: Origin): Promise<SourceValue> {
+async function syntaxTreeOf(name: string, text: string, origin: Provenance): Promise<SourceValue> {
   // Loaded on demand, because most plugins read no YAML.
   const { readSource } = await import('../config/yaml-source.js');
   try {

@@ -156,12 +156,13 @@ function checkSettings({ cluster, count, tags, userData = '' }: LaunchSettings):
   if (taken !== undefined) {
     throw new OperationError('INVALID', `the tag "${taken}" is reserved by AWS or tserf`);
   }
-  const bytes = Buffer.byteLength(userData);
-  if (bytes > userDataLimitBytes) {
-    throw new OperationError('INVALID', `the user data is too large (${bytes} bytes)`, {
-      remedy: `EC2 allows ${userDataLimitBytes} bytes; use a short script that downloads the rest`,
-    });
-  }
+  if (Buffer.byteLength(userData) > userDataLimitBytes) throw userDataTooLarge();
+}
+
+export function userDataTooLarge(): OperationError {
+  return new OperationError('INVALID', 'the user data is too large', {
+    remedy: `EC2 allows ${userDataLimitBytes} bytes; use a short script that downloads the rest`,
+  });
 }
 
 /** Picks the newest image that matches the instance type's architecture. */

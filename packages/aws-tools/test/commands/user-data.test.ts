@@ -129,6 +129,18 @@ test('compressed user data stays as it is', async () => {
   expect(await userDataOf(tools, flags)).toMatchObject({ script });
 });
 
+test('user data that never ends is refused', async () => {
+  const flags = {
+    agent: undefined,
+    'user-data': '/dev/zero',
+    'agent-package': [],
+    cluster: 'lab',
+    n: 1,
+  };
+
+  await expect(userDataOf(tools, flags)).rejects.toThrow('the user data is too large');
+});
+
 test("the script installs every one of the package's units", async () => {
   const copied = /^cp -R (.*) \/etc\/systemd/m.exec(`${(await launching(''))?.script}`)?.[1];
   const units = readdirSync(new URL('../../../cli/systemd', import.meta.url)).filter((name) =>

@@ -131,3 +131,12 @@ test('the token can be read from a file, such as a container secret', async () =
   expect(missing.code).toBe(1);
   expect(missing.stdout).toMatch(/^Error: \$TSERF_RPC_AUTH_FILE: ENOENT.*token/);
 });
+
+test('a token file that never ends is refused', async () => {
+  const env = { TSERF_RPC_AUTH_FILE: '/dev/zero' };
+
+  const { code, stdout } = await run(['members'], { connect: fakeAgent().connect, env });
+
+  expect(code).toBe(1);
+  expect(stdout).toBe('Error: $TSERF_RPC_AUTH_FILE: /dev/zero is larger than 64 KiB\n');
+});

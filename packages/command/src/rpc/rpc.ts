@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { closeSync, openSync, readSync } from 'node:fs';
 import {
   DurationError,
   decodeText,
@@ -50,6 +50,8 @@ const rpcFlags = commonFlags({
  */
 const defaultTimeouts = { timeoutMs: 10_000, replyTimeoutMs: 0 } as const;
 
+export const tokenFileLimitBytes = 64 * 1_024;
+
 /**
  * Resolves the connection settings from the flags and the environment. A flag takes precedence even
  * if it is empty, whereas an empty variable counts as unset. `TSERF_…` takes precedence over
@@ -83,9 +85,25 @@ function tokenIn(env: Io['env']): string {
   const file = env['TSERF_RPC_AUTH_FILE'];
   if (token || !file) return token || '';
   try {
-    return decodeText(readFileSync(expandHome(file))).trim();
+    return decodeText(readToken(expandHome(file))).trim();
   } catch (error) {
     throw new CommandError(`$TSERF_RPC_AUTH_FILE: ${(error as Error).message}`);
+  }
+}
+
+/** The path may also name a pipe or a device. */
+function readToken(path: string): Uint8Array {
+  const bytes = Buffer.alloc(tokenFileLimitBytes + 1);
+  const fd = openSync(path, 'r');
+  try {
+    for (let size = 0; size < bytes.length;) {
+      const count = readSync(fd, bytes.subarray(size));
+      if (count === 0) return bytes.subarray(0, size);
+      size += count;
+    }
+    throw new RangeError(`${path} is larger than ${tokenFileLimitBytes / 1_024} KiB`);
+  } finally {
+    closeSync(fd);
   }
 }
 

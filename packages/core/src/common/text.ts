@@ -17,6 +17,9 @@ export const textFileLimitBytes = 64 * 1_024 ** 2;
  */
 export type TextCheck = 'all' | 'all-but-comments' | 'by-parser' | 'none';
 
+/** Whether a person has just written a file, or it was accepted earlier, and must keep working. */
+export type Provenance = 'submitted' | 'stored';
+
 /** What the line break of appended UTF-8 becomes if it is read as UTF-16. */
 const appendedLineEnd = /\u0a0d|[\u0a09-\u0a7e\ufffd]$/;
 
@@ -70,4 +73,13 @@ export function encodingProblem(text: string): string | undefined {
   if (text.includes('\0'))
     return 'has NUL bytes, as when ">>" in PowerShell appends UTF-16 (save the file as UTF-8)';
   return text.includes('\ufffd') ? 'is not UTF-8 (save the file as UTF-8)' : undefined;
+}
+
+/**
+ * Whether a byte order mark hides a script's `#!` from the kernel.
+ *
+ * @param start The first bytes of the file, as Latin-1.
+ */
+export function isMarkedScript(start: string): boolean {
+  return /^(\xef\xbb\xbf#!|\xff\xfe#\0!)/.test(start);
 }

@@ -1,4 +1,4 @@
-import { errorText } from '@tserf/core/internal';
+import { errorText, type Provenance } from '@tserf/core/internal';
 import { Cron } from 'croner';
 
 /** What is wrong with a cron schedule. `key` identifies the offending setting. */
@@ -21,7 +21,7 @@ const ambiguousZone = /^(?!UTC|GMT|[CEMW]ET)[a-z]{3}$/i;
 export function cronProblem(
   expression: string,
   timezone = 'UTC',
-  origin: 'submitted' | 'stored' = 'submitted',
+  origin: Provenance = 'submitted',
 ): CronProblem | undefined {
   if (origin === 'submitted' && ambiguousZone.test(timezone)) {
     const message = `the abbreviation '${timezone}' is ambiguous: name a place (example: Europe/London)`;

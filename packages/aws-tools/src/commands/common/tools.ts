@@ -27,7 +27,12 @@ export { waitForInstances } from '../../instances/wait.js';
 export { agentUserData, externalKeyOf } from '../../launch/agent-user-data.js';
 export { downloadWarnings } from '../../launch/download-warnings.js';
 export { checkLaunch, launchInstances } from '../../launch/launch.js';
-export { fitsMetadata, planLaunch } from '../../launch/plan.js';
+export {
+  fitsMetadata,
+  planLaunch,
+  userDataLimitBytes,
+  userDataTooLarge,
+} from '../../launch/plan.js';
 export { limitServices, percentUsed } from '../../limits/limit.js';
 export { readLimits } from '../../limits/read-limits.js';
 export { listSubnets, listVpcs } from '../../network/vpcs.js';

@@ -1,8 +1,13 @@
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { buffer } from 'node:stream/consumers';
 import { type FlagTable, type FlagValues, list, text } from '@tserf/command';
-import { OperationError, publishedRelease, readTextFile, TextError } from '@tserf/core/internal';
+import {
+  OperationError,
+  publishedRelease,
+  readAtMost,
+  readTextFile,
+  TextError,
+} from '@tserf/core/internal';
 import type { AwsSession } from './client.js';
 
 /** Flags that control what new instances run on first boot. */
@@ -35,7 +40,11 @@ export async function userDataOf(
   if (agent === undefined) {
     if (given.length > 0) throw new OperationError('INVALID', '-agent-package needs -agent');
     if (file === undefined) return undefined;
-    const script = await read(file, readUserData);
+    // It may be compressed, so it stays bytes.
+    const script = await read(file, (path) =>
+      readAtMost(createReadStream(path), tools.userDataLimitBytes),
+    );
+    if (script === undefined) throw tools.userDataTooLarge();
     return { script, shown: `(${file})`, notices: [] };
   }
   if (file !== undefined)
@@ -90,11 +99,6 @@ function withTserf(packages: readonly string[]): readonly string[] {
     });
   }
   return [`tserf@${release.version}`, `@tserf/aws-tools@${release.version}`, ...packages];
-}
-
-/** It may be compressed, so it stays bytes. The launch refuses what exceeds EC2's limit. */
-function readUserData(path: string): Promise<Uint8Array> {
-  return buffer(createReadStream(path, { end: 1_024 ** 2 }));
 }
 
 async function read<T>(file: string, reader: (path: string) => Promise<T>): Promise<T> {

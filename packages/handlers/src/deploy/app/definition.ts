@@ -4,11 +4,12 @@ import {
   addressAsUrl,
   decodeText,
   formatGoDuration,
+  type Provenance,
   parseOptionsFile,
 } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 import { healthPathOf, withPort } from './health-path.js';
-import { checkSchedules, type Origin } from './job-schedules.js';
+import { checkSchedules } from './job-schedules.js';
 import { definitionFile, mainProcessOf, webProcess } from './names.js';
 import {
   type AppOptions,
@@ -89,7 +90,7 @@ export type Definition = Readonly<z.output<typeof writtenDefinitionSchema>>;
 /** @throws {TserfError | TextError} With the line of each problem. */
 export async function parseDefinition(
   bytes: Uint8Array,
-  origin: Origin = 'submitted',
+  origin: Provenance = 'submitted',
 ): Promise<Definition> {
   const text = decodeText(bytes, origin === 'stored' ? 'none' : 'by-parser');
   const schema = definitionSchema.superRefine((layer, context) =>

@@ -1,4 +1,4 @@
-import { cronProblem } from '@tserf/agent/experimental';
+import { cronProblem, type Provenance } from '@tserf/agent/experimental';
 import type { z } from '@tserf/agent/plugin';
 
 /** The maximum number of jobs in a node's entry, and in a release's definition. */
@@ -9,9 +9,6 @@ export const jobCronPattern = /^\s*(@\w+|\S+(\s+\S+){4})\s*$/;
 
 type Schedules = Readonly<Record<string, { readonly cron: string; readonly timezone: string }>>;
 
-/** Whether a person has just written something, or it has been signed, and must keep working. */
-export type Origin = Parameters<typeof cronProblem>[2];
-
 /**
  * Reports the first invalid schedule, because each one can be slow to detect. Records are not
  * checked, so that they stay readable if a time zone or the syntax of cron changes.
@@ -19,7 +16,7 @@ export type Origin = Parameters<typeof cronProblem>[2];
 export function checkSchedules(
   { jobs = {} }: { jobs?: Schedules },
   context: z.RefinementCtx,
-  origin: Origin = 'submitted',
+  origin: Provenance = 'submitted',
 ) {
   for (const [name, { cron, timezone }] of Object.entries(jobs).slice(0, jobLimit)) {
     const problem = jobCronPattern.test(cron) ? cronProblem(cron, timezone, origin) : undefined;

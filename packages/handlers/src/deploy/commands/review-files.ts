@@ -1,4 +1,4 @@
-import { shortList } from '@tserf/agent/experimental';
+import { isMarkedScript, shortList } from '@tserf/agent/experimental';
 import type { FileEntry, FileSet } from '@tserf/rollout/commands';
 import { describeSecret } from '../../shared/secret-files.js';
 import { findLocalData } from './local-data.js';
@@ -44,7 +44,7 @@ export function reviewFiles(files: FileSet, dir: string | undefined): FilesRevie
       warnings.push(
         `unless the app's releases are private, every user of the nodes can read ${path}, which ${secret} (to prevent that, deploy it with mode 600)`,
       );
-    else if (mode & 0o100 && markedScript.test(start))
+    else if (mode & 0o100 && isMarkedScript(start))
       warnings.push(`${path} has a byte order mark, so it cannot be executed directly`);
     else if (mode & 0o100 && /^#!.*\r\n/.test(start))
       warnings.push(`${path} has Windows line endings, so it cannot be executed directly`);
@@ -54,16 +54,13 @@ export function reviewFiles(files: FileSet, dir: string | undefined): FilesRevie
   return { refusal: refusalOf(refused), warnings };
 }
 
-/** The kernel looks for `#!` in the first two bytes. */
-const markedScript = /^(\xef\xbb\xbf#!|\xff\xfe#\0!)/;
-
 const secretAdvice = 'releases are not encrypted: use "tserf secret set" or "tserf push -secret"';
 
 function describeDefect(path: string, start: string): string | undefined {
   if (/(^|\/)\.tserfignore\.txt$/.test(path)) return 'has no effect (remove ".txt" from its name)';
   if (/^version https:\/\/git-lfs\.github\.com\/spec\/v1\r?\n/.test(start))
     return 'is a Git LFS pointer instead of the file (run "git lfs pull")';
-  if (markedScript.test(start) && /^.*\b(ba|da|k|z)?sh\b/.test(start.replaceAll('\0', '')))
+  if (isMarkedScript(start) && /^.*\b(ba|da|k|z)?sh\b/.test(start.replaceAll('\0', '')))
     return 'is a shell script with a byte order mark before "#!" (save it as UTF-8 without a BOM)';
   if (/^#!.*\b(ba|da|k|z)?sh\b.*\r\n/.test(start))
     return 'is a shell script with Windows line endings (convert it to LF, and set eol=lf in .gitattributes)';

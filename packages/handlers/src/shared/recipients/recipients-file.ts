@@ -1,4 +1,4 @@
-import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import {
@@ -8,7 +8,7 @@ import {
   readJson,
   readTextFile,
 } from '@tserf/agent/experimental';
-import { z } from '@tserf/agent/plugin';
+import { replaceFile, z } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 
@@ -54,7 +54,7 @@ export async function addRecipients(file: string, recipients: readonly Recipient
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     // UTF-8 must not be appended to UTF-16.
-    if (text !== '' && (await readFile(file)).includes(0)) await writeFile(file, text);
+    if (text !== '' && (await readFile(file)).includes(0)) await replaceFile(file, text, 0o600);
     await appendFile(file, lines.join(''), { mode: 0o600 });
   } catch (error) {
     throw new CommandError(`cannot save the recipients: ${errorText(error)}`);
