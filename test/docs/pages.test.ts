@@ -163,10 +163,7 @@ const otherReadings: readonly Reading[] = [
     before: { 'client.events(': '(sleep 3; tserf event deploy v1.2) &' },
     prints: { 'client.events(': /^deploy v1.2$/m },
   },
-  {
-    page: 'packages/core/README.md',
-    skip: { 'bytes ⇄ messages': 'a list of directories' },
-  },
+  { page: 'packages/core/README.md' },
   {
     page: 'packages/simulator/README.md',
     skip: { 'npm run replay': 'runs for half a minute in the root of the repository' },
@@ -255,6 +252,7 @@ const testedElsewhere = {
   'docs/reference/docker.md': 'has no blocks',
   'docs/reference/files.md': 'has no blocks',
   'docs/reference/push-rules.md': 'has no blocks',
+  'docs/reference/rollout-output.md': 'has no blocks',
   'docs/reference/secret-rules.md': 'has no blocks',
   'docs/reference/stability.md': 'has no blocks',
   'examples/README.md': 'test/docs/examples.test.ts',
