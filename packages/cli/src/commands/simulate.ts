@@ -16,11 +16,7 @@ export const command = defineCommand({
     'The cluster is idle for ten seconds. Then some nodes join, events are sent, and some nodes lose power. A crashed process that the others watch is noticed sooner.',
   ],
   flags: {
-    nodes: integer(
-      'N',
-      'Number of nodes. Simulating 1,000 nodes takes 30 seconds and 0.5 GB of memory; 10,000 take 15 minutes and 3.5 GB.',
-      100,
-    ),
+    nodes: integer('N', 'Number of nodes. Thousands take minutes, and gigabytes of memory.', 100),
     loss: text('PERCENT', 'Percentage of packets lost.', '0%'),
     latency: duration('TIME', 'One-way network latency. Default: 0.5ms.', 0.5),
     events: integer('N', 'Number of events, sent one per second.', 10),

@@ -1,4 +1,4 @@
-// The output of `-format=json`. README.md documents these shapes.
+// The output of `-format=json`. docs/reference/rollout-output.md documents these shapes.
 
 import type { ServiceStop } from '@tserf/agent/experimental';
 import type { JsonValue } from '@tserf/command';
