@@ -202,6 +202,8 @@ describe('the root script', () => {
 test('an upgrade is invisible to other members, and keeps the configuration', async () => {
   inside(other, install);
   const key = inside(one, 'grep ^encrypt_key /etc/tserf/agent.yaml');
+  // On a busy test machine, a restart can take longer than the `lan` profile suspects a member.
+  inside(one, "echo 'profile: wan' >> /etc/tserf/agent.yaml");
   for (const each of [one, other]) {
     inside(each, `sed -i 's|^encrypt_key.*|${key}|' /etc/tserf/agent.yaml`);
     inside(each, `sed -i "s/^bind:.*/bind: $(hostname -i)/" /etc/tserf/agent.yaml`);

@@ -1,7 +1,7 @@
 // @module-tag nightly
 // @module-tag needs/debian-servers
 // @module-tag needs/history
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { buildRelease } from '../harness/debian-servers.ts';
@@ -94,6 +94,16 @@ function changesOnlyVersions(versions: readonly string[], change: () => Promise<
   });
 }
 
+/** Copies the app, with a `tserf.yaml` that must keep running, although it couldn't be deployed again. */
+function appThatIsNowRefused(): string {
+  const dir = join(laptop.dir, 'old-app');
+  const file = join(dir, 'tserf.yaml');
+  cpSync(join(laptop.dir, 'app'), dir, { recursive: true });
+  const text = readFileSync(file, 'utf8').replace('run: date', 'timezone: EST, run: date');
+  writeFileSync(file, `${text}env: { CITY: Zürich }\n`, 'latin1');
+  return dir;
+}
+
 /** Gives a server an option that no version knows, until the end of the test. */
 function addUnknownOption(host: string): void {
   on(host, "echo 'unknown_option: 5s' | install -o tserf /dev/stdin /etc/tserf/unknown.yaml");
@@ -113,7 +123,7 @@ beforeAll(async () => {
   );
   await cluster.setToken(oldTserf, shop.token);
   await oldTserf('deploy shop 1 app');
-  await oldTserf('deploy admin 1 app');
+  await oldTserf(`deploy admin 1 ${appThatIsNowRefused()}`);
   await oldTserf('deploy stop admin');
   await cluster.push(oldTserf, 'motd 1');
   await untilShopIsServed();
