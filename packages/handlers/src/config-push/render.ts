@@ -1,5 +1,5 @@
 import { TserfError } from '@tserf/agent/plugin';
-import { Liquid, UndefinedVariableError } from 'liquidjs';
+import { Liquid, type Template, Token, UndefinedVariableError } from 'liquidjs';
 
 /**
  * Templates come from other machines, so limit their size (characters), render time (milliseconds)
@@ -91,11 +91,25 @@ function guarded(view: View): View {
 
 async function renderWith(liquid: Liquid, text: string, variables: TemplateInput['variables']) {
   const template = liquid.parse(text);
-  for (const name of await liquid.globalVariables(template))
+  for (const name of globalNames(liquid, template))
     if (!Object.hasOwn(variables, name))
       throw new TserfError(
         'INVALID',
         `unknown variable '${name}' (available: ${Object.keys(variables).join(', ')})`,
       );
   return String(await liquid.render(template, variables));
+}
+
+/**
+ * The library finds the line of each variable by counting from the start of the text, which takes
+ * quadratic time. The lines are not needed here.
+ */
+function globalNames(liquid: Liquid, template: Template[]): string[] {
+  const { getPosition } = Token.prototype;
+  Token.prototype.getPosition = () => [1, 1];
+  try {
+    return liquid.globalVariablesSync(template);
+  } finally {
+    Token.prototype.getPosition = getPosition;
+  }
 }
