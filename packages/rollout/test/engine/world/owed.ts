@@ -16,6 +16,8 @@ type Obstacle =
   | 'missing file'
   /** The version, or something that it needs in order to start, has a signer who is no longer trusted. */
   | 'distrust'
+  /** Only bystanders have accepted the distrusted version, so it looks like a forgery to its targets. */
+  | 'void command'
   | 'refusal'
   /** The file was committed while no app could check it. */
   | 'bad file'
@@ -40,6 +42,7 @@ export function owedTo(service: Service, plugin: PluginName): Owed {
     'lost content': content && machine.agent?.contentOf(plugin).holders(content).length === 0,
     'missing file': plugin === 'deploy' && awaitsFile(service),
     distrust: isDistrusted || (plugin === 'deploy' && awaitsSignature(service)),
+    'void command': isDistrusted && isVoid(version, service, plugin),
     refusal: machine.refusal,
     'bad file': plugin === 'files' && isBad(version?.version),
     'last serving node': isLastServing(service),
@@ -113,6 +116,16 @@ export function isLastServing(service: Service): boolean {
     other === machine ? [] : (other.services.get(name) ?? []),
   );
   return service.isServing && others.length > 0 && !others.some(({ isServing }) => isServing);
+}
+
+/** A node without any version must still ask for the command to be signed again. */
+function isVoid(version: Command, service: Service, plugin: PluginName): boolean {
+  const { remaining, knowledge } = service.machine.world;
+  const targets = remaining.filter(
+    (each) => each.services.has(service.name) && each.matches(version.to),
+  );
+  const isAccepted = targets.some((each) => knowledge.of(each, version.resource).includes(version));
+  return !isAccepted && service.installed[plugin] !== undefined && !lacks(service, plugin);
 }
 
 function awaitsFile(service: Service): boolean {
