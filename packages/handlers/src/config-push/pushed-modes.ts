@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { askMembers, type HandlerContext, nodesWithPlugin, outputsOf } from '@tserf/agent/plugin';
+import { askMembers, type HandlerContext, outputsOf } from '@tserf/agent/plugin';
 import type { Rollouts, VersionSpec } from '@tserf/rollout';
 import { fileContentSchema, requestedMode } from './file-content.js';
 import { kind, type ModesSurvey, type PushedModes, protocol } from './protocol.js';
@@ -20,12 +20,15 @@ export async function findPushedModes(
 ): Promise<ModesSurvey> {
   const own = await ownPushedModes(rollouts, push);
   if (own?.files !== undefined) return { last: own, hasOlderNodes: false };
-  const listed = new Set(
-    nodesWithPlugin(await context.inventory(), kind.plugin).map(({ name }) => name),
+  // An agent that has just joined doesn't know yet which plugins the others have.
+  const lacking = new Set(
+    (await context.inventory())
+      .filter(({ plugins }) => plugins?.includes(kind.plugin) === false)
+      .map(({ name }) => name),
   );
   const names = context
     .members()
-    .filter(({ name, status }) => status === 'alive' && listed.has(name))
+    .filter(({ name, status }) => status === 'alive' && !lacking.has(name))
     .map(({ name }) => name);
   const ask = (nodes: readonly string[]) =>
     context.ask(protocol.queries.pushedModes, push, { nodes, timeoutMs });
