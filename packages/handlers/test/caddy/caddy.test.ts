@@ -109,7 +109,8 @@ test('a node that has missed a stop gets no visitors, until a start reaches it',
 test('a node that has not found its cluster keeps the servers on other machines', async () => {
   const { handler, options } = await start();
   await handler.stop();
-  const other = `127.0.0.2:${await listen(undefined, '127.0.0.2')}`;
+  // Unlike 127.0.0.2, this address exists on macOS.
+  const other = `[::1]:${await listen(undefined, '::1')}`;
   const markers = () => new Markers(options.dir, 'shop');
   await markers().write([other]);
   const port = await listen();

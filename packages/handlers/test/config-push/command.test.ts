@@ -1,5 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process';
-import { chmodSync, closeSync, openSync, rmSync } from 'node:fs';
+import { chmodSync, closeSync, existsSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { CallError } from '@tserf/client';
 import { FileSet } from '@tserf/rollout/commands';
@@ -162,11 +162,14 @@ describe('the mode of a new file', () => {
     expect(stderr).toContain('Warning: on nodes with an older tserf');
   });
 
-  test('does not depend on that of a pipe or a here-document', async () => {
-    execFileSync('mkfifo', ['-m', '700', join(dir, 'pipe')]);
+  test('does not depend on that of a pipe', async () => {
+    execFileSync('mkfifo', [join(dir, 'pipe')]);
+    chmodSync(join(dir, 'pipe'), 0o700);
     spawn('sh', ['-c', 'printf key > pipe'], { cwd: dir });
     expect(await expectPush(join(dir, 'pipe'), {}, 0o644)).toBeUndefined();
+  });
 
+  test.skipIf(!existsSync('/dev/fd'))('does not depend on that of a here-document', async () => {
     chmodSync(join(dir, 'tls.key'), 0o600);
     const file = openSync(join(dir, 'tls.key'), 'r');
     rmSync(join(dir, 'tls.key'));

@@ -67,7 +67,7 @@ test('standard input reaches every node that permits it, and only as it was sign
 test('JSON has the exit status as a number, and the two outputs apart, across pages', async () => {
   const ada = new TestOperator('ada');
   await using cluster = await TestCluster.start(exec, { nodes: ['a', 'b'], operators: [ada] });
-  const script = `seq 50000 >/dev/stderr & seq 60000; wait; echo é >&2; test $SERF_SELF_NAME = a || exit 3`;
+  const script = `seq 50000 >&2 & seq 60000; wait; echo é >&2; test $SERF_SELF_NAME = a || exit 3`;
 
   const { code, stdout } = await invokeCommand(command, ['-format=json', script], {
     env: cluster.node('a').env(ada),
