@@ -68,6 +68,21 @@ describe('untrustedVersions', () => {
     expect(judge({ ...revoked, command: v1, exitCode: 1, a: { 5: 'v1', 9: 'v0' } })).toEqual([]);
   });
 
+  test('accepts a leftover of a rollout that was interrupted just before the revocation', () => {
+    const deployed = { command: v1, ...bothOn('v1') };
+    const interrupted: Sketch = {
+      command: { type: 'rollback', version: 'v0' },
+      exitCode: 1,
+      states: { a: 'failed' },
+      fault: ['cut-off', 'a'],
+    };
+    const leftover = { ...revoked, a: { 5: 'v0', 9: 'v1' } };
+
+    expect(judge(deployed, interrupted, leftover)).toEqual([]);
+    expect(judge(deployed, interrupted, {}, {}, leftover)).toEqual(['a has started v0']);
+    expect(judge(deployed, revoked, interrupted, leftover)).toEqual(['a has started v0']);
+  });
+
   test('reports a rollback or a start, unless the version was deployed again', () => {
     const rollback = { command: { type: 'rollback', version: 'v0' }, a: { 5: 'v0' } } as const;
     const started = { command: start, a: { 5: 'v0' } };
