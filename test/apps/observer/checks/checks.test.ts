@@ -377,6 +377,17 @@ test('slowReturns reports lasting errors only if the old process was still runni
   expect(judge({ 26: 'v0' })).toEqual([]);
 });
 
+test('slowReturns counts from a cancel, unless that was refused', () => {
+  const judge = (exitCode: number) => {
+    const timeline = timelineOf([{ command: v1, a: { 5: 'v1', 26: { startedMs: 0 } } }]);
+    const cancel = { startMs: 61_000, endMs: 62_000, exitCode, nodes: [], message: '' };
+    const episodes = timeline.episodes.map((each) => ({ ...each, cancel }));
+    return slowReturns({ ...timeline, episodes });
+  };
+  expect(judge(0)).toHaveLength(1);
+  expect(judge(1)).toEqual([]);
+});
+
 test('lateSwitches reports a version that gets its first visitor after it has failed', () => {
   const judge = (a: Changes) =>
     lateSwitches(timelineOf([{ command: v1, exitCode: 1, states: { a: 'failed' }, a }]));

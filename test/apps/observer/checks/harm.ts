@@ -80,7 +80,8 @@ export function slowReturns(timeline: Timeline): string[] {
       const last = byNew.at(-1);
       if (last === undefined || last === served.at(-1)) return [];
       const failedMs = byNew.find(({ isError }) => isError)?.atMs ?? Infinity;
-      const lateMs = last.atMs - Math.min(failedMs, episode.cancel?.startMs ?? Infinity);
+      const canceledMs = episode.cancel?.exitCode === 0 ? episode.cancel.startMs : Infinity;
+      const lateMs = last.atMs - Math.min(failedMs, canceledMs);
       if (lateMs <= returnMs) return [];
       return `${node} kept its visitors on ${last.version} for ${seconds(lateMs)}, while the old process ran`;
     }),
