@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, win32 } from 'node:path';
 import { npm, pack, withDependencies } from '../../tools/release/npm-packages.mjs';
-import { windowsNodePath } from '../../tools/test/components.mjs';
+import { windowsNodePath, winePath, wineServerPath } from '../../tools/test/components.mjs';
 import { eventually } from '../harness/eventually.ts';
 import type { Finished } from '../harness/processes.ts';
 
@@ -78,6 +78,8 @@ export class WindowsMachine {
   readonly #processes: WindowsProcess[] = [];
   readonly #env = {
     ...process.env,
+    // Debian's Wine 10 aborts with "free(): invalid pointer" if this is set.
+    ...(isWine && { TMPDIR: undefined }),
     WINEPREFIX: join(this.#temp, 'wine'),
     WINEDEBUG: '-all',
     // Disable .NET and the browser, whose installers Wine would download, and desktop menu entries.
@@ -96,7 +98,8 @@ export class WindowsMachine {
   async stop(): Promise<void> {
     await Promise.all(this.#processes.map((each) => each.kill()));
     if (isWine)
-      for (const flag of ['--kill', '--wait']) spawnSync('wineserver', [flag], { env: this.#env });
+      for (const flag of ['--kill', '--wait'])
+        spawnSync(wineServerPath, [flag], { env: this.#env });
     rmSync(this.#temp, { recursive: true, force: true, maxRetries: 10 });
   }
 
@@ -123,7 +126,7 @@ export class WindowsMachine {
 
   /** Starts Node.js in the project's directory. */
   node(...args: readonly string[]): WindowsProcess {
-    return this.#start(isWine ? ['wine', windowsNodePath, ...args] : [process.execPath, ...args]);
+    return this.#start(isWine ? [winePath, windowsNodePath, ...args] : [process.execPath, ...args]);
   }
 
   startTserf(...args: readonly string[]): WindowsProcess {
@@ -148,9 +151,9 @@ export class WindowsMachine {
   async #bootWine(): Promise<void> {
     mkdirSync(this.#env.WINEPREFIX);
     // Otherwise, Wine shuts down whenever no process runs, and takes seconds to start again.
-    await this.#start(['wineserver', '--persistent'], this.#temp).exited;
+    await this.#start([wineServerPath, '--persistent'], this.#temp).exited;
     const { code, stderr } = await this.#start(
-      ['wine', 'winecfg', '-v', 'win10'],
+      [winePath, 'winecfg', '-v', 'win10'],
       this.#temp,
     ).finished();
     if (code !== 0) throw new Error(`Wine does not start: ${stderr}`);

@@ -37,6 +37,9 @@ interface WindowsAgent extends Addresses {
   readonly at: string;
 }
 
+/** Under Wine, this process is not the agent's user, so by default it could only read. */
+const openAccess = { rpc_anonymous: 'all' };
+
 const freeAddress = async () => `127.0.0.1:${await freePort()}`;
 
 async function startAgent(
@@ -115,9 +118,7 @@ describe.concurrent('on Windows', () => {
     expect(process.stdout).toContain('Gracefully shutting down agent');
   });
 
-  test('scripts get their quotes, arguments, input and variables, and are killed at their timeout', async ({
-    annotate,
-  }) => {
+  test('scripts get their quotes, arguments, input and variables, and are killed at their timeout', async () => {
     windows.write('my scripts/greet.cmd', '@echo %SERF_SELF_NAME% greets %~1\r\n');
     windows.write(
       'hang.cjs',
@@ -136,7 +137,7 @@ describe.concurrent('on Windows', () => {
       on: `query:${name}`,
     }));
     const hang = { name: 'hang', script: 'node hang.cjs', on: 'user:hang', timeout: '10s' };
-    windows.write('scripts.json', { handlers: [...handlers, hang] });
+    windows.write('scripts.json', { ...openAccess, handlers: [...handlers, hang] });
     const agent = await startAgent('scripts', ['-config-file=scripts.json']);
     await withClient(agent, (client) => client.event('hang'));
 
@@ -148,12 +149,8 @@ describe.concurrent('on Windows', () => {
     expect(agent.process.stdout).not.toContain('Cannot run script');
 
     await agent.process.printed('timed out');
-    if (await canKillTrees()) {
-      const probe = windows.node('-e', `process.kill(${windows.read('hang.pid')}, 0)`);
-      expect((await probe.finished()).stderr).toContain('ESRCH');
-    } else {
-      await annotate("not checked: this Wine's taskkill cannot kill a process tree");
-    }
+    const probe = windows.node('-e', `process.kill(${windows.read('hang.pid')}, 0)`);
+    expect((await probe.finished()).stderr).toContain('ESRCH');
     await agent.process.kill();
   });
 
@@ -167,10 +164,13 @@ describe.concurrent('on Windows', () => {
       { use: '.\\relative.mjs' },
       { use: windows.path('plugins/absolute.mjs'), thread: true },
     ];
-    windows.write('plugins/agent.json', { handlers });
+    windows.write('plugins/agent.json', { ...openAccess, handlers });
     const agent = await startAgent('plugins', ['-config-dir=plugins']);
 
-    windows.write('plugins/agent.json', { handlers: [...handlers, { use: './added.mjs' }] });
+    windows.write('plugins/agent.json', {
+      ...openAccess,
+      handlers: [...handlers, { use: './added.mjs' }],
+    });
     const reloaded = await windows.tserf('reload', agent.at);
 
     expect(reloaded).toMatchObject({ code: 0, stdout: expect.stringContaining('added.mjs') });
@@ -245,17 +245,10 @@ describe.concurrent('on Windows', () => {
     onTestFinished(() => void chat.close());
     const checks = { shop: 'node -e "process.exit(0)"' };
     const http = await freeAddress();
-    // Wine 8 lacks the socket options for TCP keep-alive, without which every `fetch` fails.
-    windows.write(
-      'wine.mjs',
-      `import { Socket } from 'node:net';
-      Socket.prototype.setKeepAlive = function () { return this; };
-      export default { name: 'wine', onUser() {} };`,
-    );
     windows.write('monitor.json', {
+      ...openAccess,
       http_addr: http,
       handlers: [
-        ...(isWine ? [{ use: './wine.mjs' }] : []),
         { use: '@tserf/handlers/uptime', with: { checks } },
         {
           use: '@tserf/handlers/notify',
@@ -281,6 +274,7 @@ describe.concurrent('on Windows', () => {
   test('config check refuses what cannot work, unless the files are for another machine', async () => {
     const apps = { shop: { dir: '/srv/shop' } };
     windows.write('linux.json', {
+      bind: '127.0.0.1',
       rpc_socket: 'rpc.sock',
       enable_syslog: true,
       handlers: [
@@ -347,12 +341,4 @@ function asStranger({ rpc }: Addresses): string {
     const { Client } = await import('@tserf/client');
     const client = await Client.connect({ address: '${rpc}' });
     await client.updateTags({ set: { role: 'db' } }).finally(() => client.close());`;
-}
-
-/** Whether taskkill can kill process trees. Wine 8's version lacks the /t flag. */
-async function canKillTrees(): Promise<boolean> {
-  if (!isWine) return true;
-  const taskkill = `child_process.spawnSync('taskkill', ['/pid', '999999', '/t', '/f']).output.join('')`;
-  const { stdout } = await windows.node('-p', taskkill).finished();
-  return !stdout.includes('invalid command line option');
 }
