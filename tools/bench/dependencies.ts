@@ -23,13 +23,15 @@ export const dependencies: Benchmark = () => {
   return withCaddyServer(async (site) => {
     await serve(site, { [`http://${siteName}`]: 'shop' });
     const withInstall = { install: { run: command, inputs: ['requirements.txt'] } };
-    await secondsUntilLive(site, 'first', withInstall);
-    const base: number[] = [];
-    const tserf: number[] = [];
-    for (let run = 1; run <= runs; run += 1) {
-      base.push(await secondsUntilLive(site, `build-${run}`, { build: command }));
-      tserf.push(await secondsUntilLive(site, `install-${run}`, withInstall));
+    // Only the running release passes its dependencies on, so the two kinds can't alternate.
+    async function series(name: string, options: object): Promise<number[]> {
+      const seconds: number[] = [];
+      for (let run = 0; run <= runs; run += 1)
+        seconds.push(await secondsUntilLive(site, `${name}-${run}`, options));
+      return seconds.slice(1);
     }
+    const base = await series('build', { build: command });
+    const tserf = await series('install', withInstall);
     const what = "one changed line with 'install', until a visitor sees it";
     return [{ what, unit: 's', against: "'build'", base, tserf }];
   });
