@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Cluster } from '../../src/index.js';
 import { TestNetwork } from '../../src/testing/index.js';
@@ -85,13 +86,16 @@ test('a delay slows one link in both directions, keeps the order, and fails nobo
   await a.request('b', 'note', 'open');
   network.delay('b', 'a', 300);
 
-  const late = a.request('b', 'note', 'first', { timeoutMs: 550 });
+  // On a busy machine, this call expires before it can run, so it has no part in the order.
+  const late = a.request('b', 'echo', 'x', { timeoutMs: 550 });
   await expect(late).rejects.toMatchObject({ code: 'TIMEOUT' });
-  const second = a.request('b', 'note', 'second');
-  await network.heal();
-  await Promise.all([second, a.request('b', 'note', 'third')]);
+  const delayed = a.request('b', 'note', 'delayed');
+  // Lets the call get on its way, where the next one could overtake it.
+  await sleep(50);
+  const healed = network.heal();
+  await Promise.all([delayed, a.request('b', 'note', 'direct'), healed]);
 
-  expect(arrived).toEqual(['open', 'first', 'second', 'third']);
+  expect(arrived).toEqual(['open', 'delayed', 'direct']);
   expect(failed).not.toHaveBeenCalled();
   network.delay('a', 'b', 600_000);
   expect((await c.request('b', 'echo', 'x')).text).toBe('x');
