@@ -194,7 +194,8 @@ describe('in a cluster', () => {
     const { name, filterTags } = targetedEvent('deploy');
 
     await agents.get('ci').query(name, undefined, { filterTags });
-    await cluster.untilLines(1);
+    // A run that is still in progress when its agent stops is repeated by the next one.
+    await eventually(() => agents.get('a').handlers()[0]?.succeeded === 1);
     await agents.get('ci').event('deploy', undefined, false);
     await cluster.untilLogged("user-event: deploy for 'deploy': it does not identify its sender");
     await cluster.stop('a');
@@ -281,12 +282,12 @@ describe('in a cluster', () => {
 
   test('an event that is replayed after a restart is not handled again with `once`', async () => {
     await using cluster = new HandlerCluster();
-    const write = `echo $SERF_USER_EVENT >>${cluster.dir}/written; echo done`;
+    const write = `echo $SERF_USER_EVENT >>${cluster.dir}/written`;
     const handlers = [{ name: 'deploy', script: write, on: 'user', once: true }];
     const sender = await cluster.start('sender');
-    await cluster.start('worker', handlers);
+    const worker = await cluster.start('worker', handlers);
     await sender.event('first', undefined, false);
-    await cluster.untilLogged('script output: done');
+    await eventually(() => worker.handlers()[0]?.succeeded === 1);
 
     await cluster.stop('worker');
     await sender.event('second', undefined, false);
