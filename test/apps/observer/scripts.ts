@@ -95,7 +95,7 @@ export const caddyScripts: Scripts = {
         type: 'deploy',
         version: 'v3',
         flaw: 'fails-late',
-        worksForMs: 14_000,
+        worksForMs: 20_000,
         hookMs: 4_000,
       },
       outcome: 'failure',
