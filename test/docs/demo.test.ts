@@ -22,11 +22,16 @@ test("without a terminal, the demo tells its page's story, keeps running, and le
     expect(rest).toContain(line);
     rest = rest.slice(rest.indexOf(line));
   }
+  // The warning that dev-3 is behind takes a few seconds to be withdrawn.
+  const expectUp = async () => {
+    const { code, stdout } = await inSecondTerminal(dev.stdout, 'tserf status');
+    expect(code, stdout).toBe(0);
+  };
+  await eventually(expectUp, { withinMs: 15_000 });
   const push = 'tserf push examples/demo/sale.txt -path=/banner.txt';
-  expect(await inSecondTerminal(dev.stdout, `${push} && tserf status`)).toMatchObject({
-    code: 0,
-    stdout: expect.stringContaining('succeeded on 3 nodes'),
-  });
+  const { code, stdout } = await inSecondTerminal(dev.stdout, `${push} && tserf status`);
+  expect(code, stdout).toBe(0);
+  expect(stdout).toContain('succeeded on 3 nodes');
 
   dev.signal('SIGINT');
   expect(await dev.exited).toBe(0);
